@@ -21,7 +21,8 @@ jobs:
         "test --suite journal", "test --suite wire", "test --suite contention", "test --suite branches",
         "test --suite sources", "test --suite soak", "test --suite differential", "test --suite properties",
         "test --suite planner", "test --suite kustomize", "test --suite corpus", "test --suite fuzz",
-        "test --suite keep-live", "test --suite licences"
+        "test --suite keep-live", "test --suite licences",
+        "test --new-seeds --suite simulation --suite properties --suite planner --suite kustomize --suite fuzz"
         ]
 
   advisories:

@@ -3,6 +3,8 @@
 //! `requirement` says which versions fit, and `ready_made` searches for one. `module` and `build` compile a [`Tool`] from
 //! a Go module in `tests/controlplane` that only pins versions, or from `tests/oracle`. The cache is outside the clone,
 //! keyed by the module's files, the Go version and the build flags. Concurrent processes build a tool only once.
+//!
+//! [`expected_failures`] is here because both the tests and their runner read it.
 #![allow(
     clippy::disallowed_methods,
     reason = "this crate runs Go, cargo and the package manager for the tests"
@@ -10,6 +12,7 @@
 
 mod build;
 mod conda;
+pub mod expected_failures;
 mod go;
 pub mod helm;
 pub mod key_servers;

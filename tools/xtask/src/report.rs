@@ -38,6 +38,7 @@ impl Report {
         self.stages.extend(other.stages);
         self.tally.durations.extend(other.tally.durations);
         self.tally.failures.extend(other.tally.failures);
+        self.tally.expected.extend(other.tally.expected);
         self.tally.passed += other.tally.passed;
         self.tally.failed += other.tally.failed;
         self.tally.ignored += other.tally.ignored;
@@ -57,6 +58,9 @@ impl Report {
         durations.sort();
         for (took, name) in durations.into_iter().rev().take(SLOWEST_SHOWN) {
             println!("{:>7.1} s  {name}", took.as_secs_f64());
+        }
+        for failure in &self.tally.expected {
+            println!("== expected failure: {failure}");
         }
         for failure in &self.tally.failures {
             println!("== failed: {failure}");

@@ -9,12 +9,19 @@ pub(crate) struct Tally {
     pub(crate) durations: Vec<(std::time::Duration, String)>,
     /// The first lines of each failed test's error.
     pub(crate) failures: Vec<String>,
+    /// Each test that has failed as listed, with its fault. These count neither as passed nor as failed.
+    pub(crate) expected: Vec<String>,
     pub(crate) passed: u64,
     pub(crate) failed: u64,
     pub(crate) ignored: u64,
 }
 
 impl Tally {
+    /// Returns how many tests have run.
+    pub(crate) fn count(&self) -> u64 {
+        self.passed + self.failed + self.expected.len() as u64
+    }
+
     /// Keeps the errors in a test binary's output for the summary, since a CI log may be cut to its end.
     pub(crate) fn read_failures(&mut self, output: &str) {
         let sections = output.split("\n---- ").skip(1);

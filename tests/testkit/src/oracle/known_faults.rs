@@ -2,17 +2,13 @@
 
 use super::record::Record;
 
+/// `tests/expected-failures.txt` describes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KnownFault {
-    /// A kill between a push and its answer loses the reports and Events of that push.
     KillLosesReport,
-    /// A pipeline that applies an earlier commit restores a deleted object, also in Git.
     PipelineUndoesDeletion,
-    /// An upgrade of a release, or a refused commit before it, has an edit of its output refused.
     UpgradeRefusesEdit,
-    /// The note of a chart's output names all fields of its edits, also those that agree with Git by now.
     ChartNoteNamesAgreeingField,
-    /// Until our own commit is applied, a chart's output can be reported although it agrees, or differ unreported.
     ChartIsComparedOnlyOnceApplied,
 }
 

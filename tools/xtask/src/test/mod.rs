@@ -1,9 +1,10 @@
 //! `cargo xtask test`: the tests, from a bare machine to one line of totals.
 //!
 //! `runner` builds and runs the test binaries with a time limit for each test. `suites` lists what is too slow for
-//! the default run, `steps` runs that, and `passes` lets `--long` resume.
+//! the default run, `steps` runs that, `expected` compares results with the expected failures, and `passes` lets `--long` resume.
 
 mod durations;
+mod expected;
 mod passes;
 mod runner;
 mod steps;
@@ -11,7 +12,7 @@ mod suites;
 
 use std::process::{Command, ExitCode};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result};
 use clap::Args;
@@ -19,7 +20,7 @@ use toolchain::{Tool, machine};
 
 use self::passes::Passes;
 use self::runner::{Run, TestBinary};
-use self::steps::{Size, Suite};
+use self::steps::{Effort, Size, Suite};
 use crate::build::{self, cargo_succeeds, succeeds};
 use crate::report::Report;
 use crate::tally::Tally;
@@ -46,6 +47,9 @@ pub(crate) struct Arguments {
     /// Run the suites at their full sizes, which takes hours.
     #[arg(long, requires = "slow")]
     full: bool,
+    /// Give the suites new seeds, to look for unknown failures. Without this, every run has the same cases.
+    #[arg(long, requires = "slow")]
+    new_seeds: bool,
     /// Run only the tests whose names contain this, and none of the other checks.
     filter: Option<String>,
 }
@@ -53,6 +57,14 @@ pub(crate) struct Arguments {
 impl Arguments {
     fn runs_checks(&self) -> bool {
         self.suite.is_empty() && self.filter.is_none()
+    }
+
+    fn effort(&self) -> Result<Effort> {
+        let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+        Ok(Effort {
+            size: if self.full { Size::Full } else { Size::Short },
+            seed_offset: self.new_seeds.then_some(now),
+        })
     }
 
     fn suites(&self) -> impl Iterator<Item = &'static Suite> {
@@ -80,14 +92,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
             passes.record(DEFAULT_RUN, Size::Short, report.has_passed())?;
         }
     }
-    let size = if arguments.full {
-        Size::Full
-    } else {
-        Size::Short
-    };
-    for suite in arguments.suites().filter(|suite| is_due(suite.name, size)) {
-        let has_passed = report.stage(suite.name, |tally| suite.run(&binaries, size, tally));
-        passes.record(suite.name, size, has_passed)?;
+    let effort = arguments.effort()?;
+    // A pass with new seeds says nothing about the fixed ones, and the reverse.
+    let is_gate = !arguments.new_seeds;
+    for suite in arguments.suites() {
+        if is_gate && !is_due(suite.name, effort.size) {
+            continue;
+        }
+        let has_passed = report.stage(suite.name, |tally| suite.run(&binaries, effort, tally));
+        if is_gate {
+            passes.record(suite.name, effort.size, has_passed)?;
+        }
     }
     Ok(report.finish())
 }
@@ -106,13 +121,15 @@ impl Benchmarks {
         let arguments = Arguments {
             suite: self.suite,
             long: false,
-            full: false,
+            full: true,
+            new_seeds: false,
             filter: None,
         };
+        let effort = arguments.effort()?;
         let binaries = set_up_and_build(&arguments)?;
         let mut report = Report::default();
         for suite in arguments.suites() {
-            report.stage(suite.name, |tally| suite.run(&binaries, Size::Full, tally));
+            report.stage(suite.name, |tally| suite.run(&binaries, effort, tally));
         }
         Ok(report.finish())
     }
@@ -204,4 +221,5 @@ fn checks(binaries: &[TestBinary], report: &mut Report) {
             .context("run `cargo xtask generate --skip-recorded` and review what it changes")
     });
     report.stage("ignored", |_| steps::check_ignored_tests(binaries));
+    report.stage("expected", |_| expected::check_names(binaries));
 }

@@ -14,9 +14,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Deserializer, Value};
+use toolchain::expected_failures::ExpectedFailures;
 use toolchain::repository::cargo;
 
 use super::durations::Results;
+use super::expected::ListedTests;
 use crate::tally::Tally;
 
 const SLOW_NOTICE: &str = " has been running for over 60 seconds";
@@ -92,6 +94,8 @@ impl TestBinary {
 
     /// Runs the tests and counts their results. A binary that dies or is killed counts as one failed test.
     pub(super) fn run(&self, run: &Run, tally: &mut Tally) -> Result<()> {
+        let list = ExpectedFailures::read()?;
+        let mut listed = ListedTests::new(&list, &self.package);
         let (reader, writer) = io::pipe()?;
         let mut child = Command::new(&self.path)
             .args(&run.arguments)
@@ -116,11 +120,14 @@ impl TestBinary {
         let mut slow = SlowTests::default();
         let (started, mut results) = (Instant::now(), Results::default());
         let failed_before = tally.failed;
+        let mut has_totals = false;
         loop {
             match lines.recv_timeout(Duration::from_secs(1)) {
                 Ok(line) => {
                     slow.read(&line, Instant::now());
                     tally.read(&line);
+                    listed.read(&line);
+                    has_totals |= line.starts_with("test result: ");
                     results.read(&line, started.elapsed());
                     if !run.streams && line.ends_with(" ... FAILED") {
                         println!("{}: {line}", self.package);
@@ -153,6 +160,10 @@ impl TestBinary {
                 .push((took, format!("{}: {name}", self.package)));
         }
         tally.read_failures(&output);
+        // A binary that has died stays a failure, whichever tests have failed before.
+        if has_totals {
+            listed.correct(tally);
+        }
         print!("{output}");
         Ok(())
     }

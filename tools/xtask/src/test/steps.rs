@@ -1,7 +1,7 @@
 //! Runs the steps of a suite.
 
 use std::path::Path;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
@@ -32,6 +32,14 @@ pub(super) enum Size {
     Full,
 }
 
+/// How the suites of one run draw their cases.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Effort {
+    pub(super) size: Size,
+    /// Is added to every seed, in a run that looks for new failures.
+    pub(super) seed_offset: Option<u64>,
+}
+
 #[derive(Debug)]
 pub(super) enum Step {
     /// The integration tests of the package in this directory whose names contain the filter, ignored ones included.
@@ -58,8 +66,8 @@ pub(super) enum Setting {
     Fixed(u64),
     /// The short and the full size.
     Sizes(u64, u64),
-    /// Another one in each run. The tests print it.
-    NewSeed,
+    /// The seed of a gate, which `--new-seeds` replaces.
+    Seed(u64),
 }
 
 pub(super) fn parser(suites: &'static [Suite]) -> impl TypedValueParser<Value = &'static Suite> {
@@ -82,7 +90,12 @@ impl Suite {
         })
     }
 
-    pub(super) fn run(&self, binaries: &[TestBinary], size: Size, tally: &mut Tally) -> Result<()> {
+    pub(super) fn run(
+        &self,
+        binaries: &[TestBinary],
+        effort: Effort,
+        tally: &mut Tally,
+    ) -> Result<()> {
         self.steps.iter().try_for_each(|step| match step {
             Call(call) => call(),
             Program(..) => Ok(()),
@@ -92,7 +105,7 @@ impl Suite {
             | Scenarios(_, variables)
             | UnitTestsOf(.., variables)
             | Properties(variables) => {
-                step.run_tests(binaries, &environment(variables, size)?, tally)
+                step.run_tests(binaries, &environment(variables, effort), tally)
             }
         })
     }
@@ -105,7 +118,7 @@ impl Step {
         environment: &[(&'static str, String)],
         tally: &mut Tally,
     ) -> Result<()> {
-        let counted_before = tally.passed + tally.failed;
+        let counted_before = tally.count();
         for binary in binaries {
             let mut arguments = self.filters(binary)?;
             if arguments.is_empty() {
@@ -128,10 +141,7 @@ impl Step {
             };
             binary.run(&run, tally)?;
         }
-        ensure!(
-            tally.passed + tally.failed > counted_before,
-            "no test matches {self:?}"
-        );
+        ensure!(tally.count() > counted_before, "no test matches {self:?}");
         Ok(())
     }
 
@@ -153,21 +163,30 @@ impl Step {
     }
 }
 
-fn environment(variables: Variables, size: Size) -> Result<Vec<(&'static str, String)>> {
-    let seed = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+/// Returns the variables of a step, and prints its new seeds.
+fn environment(variables: Variables, effort: Effort) -> Vec<(&'static str, String)> {
     let values = variables.iter().filter_map(|(name, setting)| {
-        let value = match (setting, size) {
-            (Setting::Sizes(..) | Setting::NewSeed, _) if env::var_os(name).is_some() => {
-                return None;
-            }
-            (Setting::Fixed(value), _)
-            | (Setting::Sizes(value, _), Size::Short)
-            | (Setting::Sizes(_, value), Size::Full) => *value,
-            (Setting::NewSeed, _) => seed,
-        };
+        let is_set = env::var_os(name).is_some();
+        let value = setting.value(effort, is_set)?;
+        if matches!(setting, Setting::Seed(_)) && effort.seed_offset.is_some() {
+            println!("new seed: {name}={value}");
+        }
         Some((*name, value.to_string()))
     });
-    Ok(values.collect())
+    values.collect()
+}
+
+impl Setting {
+    /// Returns `None` to keep the value that the caller has set.
+    fn value(&self, effort: Effort, is_set: bool) -> Option<u64> {
+        match (self, effort.size, effort.seed_offset) {
+            (Self::Seed(seed), _, Some(offset)) => Some(seed + offset),
+            (Self::Seed(_) | Self::Sizes(..), ..) if is_set => None,
+            (Self::Fixed(value) | Self::Seed(value), ..)
+            | (Self::Sizes(value, _), Size::Short, _)
+            | (Self::Sizes(_, value), Size::Full, _) => Some(*value),
+        }
+    }
 }
 
 /// Returns the paths of the modules below a directory that use proptest, each with a trailing `::`.
@@ -207,4 +226,20 @@ pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_seed_is_fixed_unless_the_run_asks_for_new_ones() {
+        let value = |seed_offset, is_set| {
+            let size = Size::Short;
+            Setting::Seed(7).value(Effort { size, seed_offset }, is_set)
+        };
+        assert_eq!(value(None, false), Some(7));
+        assert_eq!(value(None, true), None);
+        assert_eq!(value(Some(100), true), Some(107));
+    }
 }

@@ -6,11 +6,11 @@ use anyhow::Result;
 use toolchain::repository::{cargo, root};
 use toolchain::{RustProgram, Tool};
 
-use super::steps::Setting::{Fixed, NewSeed, Sizes};
+use super::steps::Setting::{Fixed, Seed, Sizes};
 use super::steps::Step::{
     self, Benchmark, Call, Program, Properties, Scenarios, Tests, Tools, UnitTestsOf,
 };
-use super::steps::{Suite, Variables};
+use super::steps::{Setting, Suite, Variables};
 use crate::build::succeeds;
 use crate::image;
 
@@ -45,18 +45,18 @@ pub(super) const FLUX_TOOLS: [Tool; 3] = [
 ];
 const FLUX: Step = Tools(&FLUX_TOOLS);
 const ARGO_CD: Step = Tools(&[Tool::ArgoCd, Tool::Kustomize, Tool::Helm3]);
-const APPLIER: Variables = &[("APPLIER_SECONDS", Sizes(60, 300)), ("HELM_SEED", NewSeed)];
+const APPLIER: Variables = &[("APPLIER_SECONDS", Sizes(60, 300)), ("HELM_SEED", Seed(1))];
 const TEAM: Variables = &[("TEAM_SECONDS", Sizes(120, 300))];
 const GITEA: Step = Tools(&[Tool::Gitea]);
-const KILL_SERIES: Step = Tests("e2e", "kills::", &[("SEED", NewSeed)]);
 const KUSTOMIZE: Variables = &[
     ("KUSTOMIZE_CASES", Sizes(1500, 5000)),
-    ("KUSTOMIZE_SEED", NewSeed),
+    ("KUSTOMIZE_SEED", Seed(1)),
 ];
-const MANY_CASES: Variables = &[("PROPTEST_CASES", Sizes(2000, 10_000))];
+const MANY_CASES: Variables = &[("PROPTEST_CASES", Sizes(2000, 10_000)), PROPTEST_SEED];
+const PROPTEST_SEED: (&str, Setting) = ("PROPTEST_RNG_SEED", Seed(1));
 const PLANNER: Variables = &[
     ("PLANNER_CASES", Sizes(200, 1000)),
-    ("PLANNER_SEED", NewSeed),
+    ("PLANNER_SEED", Seed(1)),
 ];
 
 #[rustfmt::skip]
@@ -74,13 +74,13 @@ pub(super) static ALL: &[Suite] = &[
         Program("ip", "iproute2"), Tests("e2e", "suite_sops::", &[]),
     ] },
     Suite { name: "helm", about: "edits that become Helm values, with Helm 3 and Helm 4", steps: &[
-        Tests("e2e", "helm::", &[("HELM_MAJOR", Fixed(3)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", NewSeed)]),
+        Tests("e2e", "helm::", &[("HELM_MAJOR", Fixed(3)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", Seed(1))]),
         UnitTestsOf("helm-runner", "download_tests::", &[("HELM_MAJOR", Fixed(3))]),
         Tests("e2e", "chart::cluster::", &[("HELM_MAJOR", Fixed(3))]),
         Tests("e2e", "chart::admission::", &[("HELM_MAJOR", Fixed(3))]),
         Scenarios(&["helm::limits::", "helm::planted::", "helm::property::", "helm::operator::edits_become_values"], &[
             ("PLANTED_ROUNDS", Sizes(2, 4)),
-            ("HELM_MAJOR", Fixed(4)), ("HELM_RELEASES", Sizes(20, 100)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", NewSeed),
+            ("HELM_MAJOR", Fixed(4)), ("HELM_RELEASES", Sizes(20, 100)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", Seed(1)),
         ]),
     ] },
     Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services", steps: &[
@@ -113,8 +113,8 @@ pub(super) static ALL: &[Suite] = &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
         Tests("e2e", "keep_live::holds_of_flux", &[]), Tests("e2e", "keep_live::holds_of_argocd", &[]),
     ] },
-    Suite { name: "simulation", about: "new seeds of conflicts and waits in the simulated branch writer", steps: &[
-        Tests("writer", "conflicts::random::new_seeds", &[("SIMULATION_SECONDS", Sizes(60, 900)), ("SIMULATION_FIRST_SEED", NewSeed)]),
+    Suite { name: "simulation", about: "more seeds of conflicts and waits in the simulated branch writer", steps: &[
+        Tests("writer", "conflicts::random::more_seeds", &[("SIMULATION_SEEDS", Sizes(300, 4500)), ("SIMULATION_FIRST_SEED", Seed(1000))]),
     ] },
     Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),
@@ -126,24 +126,25 @@ pub(super) static ALL: &[Suite] = &[
         FLUX, GITEA, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[("HELM_MAJOR", Fixed(3))]),
     ] },
     Suite { name: "admission", about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
-        Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", NewSeed)]),
+        Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", Seed(1))]),
     ] },
     Suite { name: "attribution", about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
         Tests("e2e", "suite_attribution::", &[]),
     ] },
     Suite { name: "kills", about: "four series of kill -9 of the operator", steps: &[
-        KILL_SERIES, KILL_SERIES, KILL_SERIES, KILL_SERIES,
+        Tests("e2e", "kills::", &[("SEED", Seed(1))]), Tests("e2e", "kills::", &[("SEED", Seed(2))]),
+        Tests("e2e", "kills::", &[("SEED", Seed(3))]), Tests("e2e", "kills::", &[("SEED", Seed(4))]),
     ] },
     Suite { name: "journal", about: "kills of a branch writer, and its fsync calls under strace", steps: &[
         Program("strace", "strace"),
-        Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", Sizes(50, 200)), ("JOURNAL_SEED", NewSeed)]),
+        Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", Sizes(50, 200)), ("JOURNAL_SEED", Seed(1))]),
         Tests("writer", "writer::trace::", &[]),
     ] },
     Suite { name: "wire", about: "corrupted requests and broken connections to the Git host", steps: &[
-        Tests("e2e", "http_faults::", &[("HTTP_FAULTS", Sizes(20, 40)), ("HTTP_FAULTS_SEED", NewSeed)]),
-        Tests("e2e", "hosts::broken_connections", &[("HOSTS_ROUNDS", Sizes(4, 10)), ("HOSTS_SEED", NewSeed)]),
-        Tests("e2e", "ssh::each_edit", &[("SSH_SEED", NewSeed)]),
-        Tests("repository", "ssh_faults::a_broken_connection", &[("SSH_WIRE_SEED", NewSeed)]),
+        Tests("e2e", "http_faults::", &[("HTTP_FAULTS", Sizes(20, 40)), ("HTTP_FAULTS_SEED", Seed(1))]),
+        Tests("e2e", "hosts::broken_connections", &[("HOSTS_ROUNDS", Sizes(4, 10)), ("HOSTS_SEED", Seed(1))]),
+        Tests("e2e", "ssh::each_edit", &[("SSH_SEED", Seed(1))]),
+        Tests("repository", "ssh_faults::a_broken_connection", &[("SSH_WIRE_SEED", Seed(1))]),
     ] },
     Suite { name: "contention", about: "two other writers push every second", steps: &[
         Tests("e2e", "contention::", &[("CONTENTION_SECONDS", Sizes(40, 120))]),
@@ -155,7 +156,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("e2e", "suite_sources::", &[]),
     ] },
     Suite { name: "soak", about: "minutes of steady use without growth", steps: &[
-        Tests("e2e", "soak::", &[("SOAK_SECONDS", Sizes(180, 600)), ("SOAK_SEED", NewSeed)]),
+        Tests("e2e", "soak::", &[("SOAK_SECONDS", Sizes(180, 600)), ("SOAK_SEED", Seed(1))]),
     ] },
     Suite { name: "differential", about: "every generated case through both the branch writer and `plan`", steps: &[
         Tests("operator", "parity::", &[("PARITY_STEP", Fixed(1)), ("PLANNER_CASES", Sizes(40, 200))]),
@@ -165,7 +166,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("crds", "decode::", MANY_CASES),
         Tests("manifests", "plan_properties::", MANY_CASES),
         Tests("manifests", "yaml_properties::", MANY_CASES),
-        Tests("writer", "cycle::", &[("PROPTEST_CASES", Sizes(200, 1000))]),
+        Tests("writer", "cycle::", &[("PROPTEST_CASES", Sizes(200, 1000)), PROPTEST_SEED]),
         Tests("writer", "applies::", &[("PROPTEST_CASES", Sizes(1000, 4000))]),
     ] },
     Suite { name: "planner", about: "more generated cases for each rule of the planner", steps: &[
@@ -185,8 +186,8 @@ pub(super) static ALL: &[Suite] = &[
         Tests("differential", "corpus::", &[]),
     ] },
     Suite { name: "fuzz", about: "random input for each fuzz target", steps: &[
-        Tests("differential", "fuzz::", &[("FUZZ_SECONDS", Sizes(60, 600)), ("FUZZ_SEED", NewSeed)]),
-        Tests("differential", "commit_templates::", &[("TEMPLATE_CASES", Sizes(5000, 20_000))]),
+        Tests("differential", "fuzz::", &[("FUZZ_SECONDS", Sizes(60, 600)), ("FUZZ_SEED", Seed(1))]),
+        Tests("differential", "commit_templates::", &[("TEMPLATE_CASES", Sizes(5000, 20_000)), ("TEMPLATE_SEED", Seed(1))]),
     ] },
     Suite { name: "recorded", about: "the recorded kinds and defaults against the pinned API server, which it compiles", steps: &[
         UnitTestsOf("codegen", "match_the_pinned_api_server", &[]),

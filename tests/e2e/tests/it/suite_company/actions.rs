@@ -56,7 +56,8 @@ pub(super) static ROUNDS: &[&[Action]] = &[
         row("delete-a-network-policy", Mail, &[Edit("kubectl delete networkpolicy deny-egress --wait=false")], Told, Gone("NetworkPolicy/deny-egress")).with(Pushes),
         // A reviewer sees the deletion, so `init` has it proposed.
         row("propose-a-deletion", Mail, &[Edit("kubectl delete networkpolicy deny-egress --wait=false")], Kept, Gone("NetworkPolicy/deny-egress")).with(PullRequests),
-        row("service-account", Mail, &[Edit("kubectl create serviceaccount sender; kubectl set serviceaccount deploy/web sender")], Kept, Has(WEB, "serviceAccountName=sender")),
+        row("service-account", Mail, &[Edit("kubectl create serviceaccount sender; kubectl set serviceaccount deploy/web sender")], Kept, Has("ServiceAccount/sender", "kind=ServiceAccount"))
+            .and(Has(WEB, "serviceAccountName=sender")),
         row("force-sync", Mail, &[Edit("kubectl annotate configmap/flags force-sync=1767225600")], Ignored, Has("ConfigMap/flags", "force-sync=1767225600")).excluded(),
         row("rotate-a-secret", Billing, &[Edit(r#"kubectl patch secret/database -p '{"stringData":{"password":"rotated"}}'"#)], Kept, Has("Secret/database", "password=cm90YXRlZA==")).hiding("cm90YXRlZA"),
         row("substituted-host", Gateway, &[Edit("kubectl set env deploy/web UPSTREAM=api.example.org")], Told, Has(WEB, "=api.example.org")),

@@ -2,7 +2,7 @@
 //!
 //! Start with the table in `actions`. `site` deploys `examples/company` with one application for each action, and `round`
 //! plays them. `oracle` answers the questions from `cluster`, `render`, `applier` and `reports`. `score` compares the
-//! answers with `expected-failures.txt`. `review` adds a protected branch, and `keep_live` tries the faults of a hold on the same site.
+//! answers with the expected failures. `review` adds a protected branch, and `keep_live` tries the faults of a hold on the same site.
 
 mod action;
 mod actions;
@@ -19,6 +19,7 @@ mod site;
 
 use anyhow::{Result, ensure};
 use testkit::appliers::ArgoCd;
+use testkit::tools::expected_failures::ExpectedFailures;
 
 use self::action::Route;
 use self::actions::ROUNDS;
@@ -50,6 +51,7 @@ fn play(applier: Applier, only: Option<&str>, protected: Option<Remote>) -> Resu
             .map(|round| Vec::from_iter(round.iter().filter(is_played))),
     );
 
+    let expected = ExpectedFailures::read()?;
     let mut site = Site::start_with(applier, rounds.concat(), protected)?;
     let mut score = Score::default();
     let played = rounds
@@ -60,7 +62,7 @@ fn play(applier: Applier, only: Option<&str>, protected: Option<Remote>) -> Resu
 
     eprintln!("The suite company beside {applier}:\n{score}");
     site.company.explain(played)?;
-    score.check(applier, include_str!("expected-failures.txt"))
+    score.check(applier, &expected)
 }
 
 fn chosen_actions() -> Option<String> {

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
+use testkit::tools::expected_failures::ExpectedFailures;
 
 use super::actions;
 use super::applier::Applier;
@@ -64,30 +65,23 @@ impl Score {
     }
 
     /// Fails for a failure that the list lacks, and for an entry that has not failed and is no race.
-    pub(super) fn check(&self, applier: Applier, list: &'static str) -> Result<()> {
-        let expected = expected_failures(applier, list)?;
+    pub(super) fn check(&self, applier: Applier, list: &ExpectedFailures) -> Result<()> {
+        let suite = format!("company {applier}");
         let mut surprises = Vec::new();
-        for (key @ (action, question), problem) in self.failures() {
-            if !expected.contains_key(&key) {
-                surprises.push(format!(
-                    "new failure: {action} {question} {applier}: {problem}"
-                ));
-            }
+        for ((action, question), problem) in &self.answers {
+            let checked = list.check(&format!("{suite} {action} {question}"), problem.as_deref());
+            surprises.extend(checked.err().map(|error| error.to_string()));
         }
-        for (key @ (action, question), is_race) in expected {
-            match self.answers.get(&key) {
-                Some(None) if !is_race => surprises.push(format!(
-                    "passes, so remove it: {action} {question} {applier}"
-                )),
-                None if self.counts.contains_key(action) => {
-                    surprises.push(format!("never asked: {action} {question}"));
-                }
-                _ => {}
+        for case in list.cases(&suite) {
+            let (action, question) = parse_case(applier, case)?;
+            let is_asked = self.answers.keys().any(|key| *key == (action, question));
+            if !is_asked && self.counts.contains_key(action) {
+                surprises.push(format!("never asked: {suite} {case}"));
             }
         }
         ensure!(
             surprises.is_empty(),
-            "the run differs from expected-failures.txt:\n{}",
+            "the run differs from the expected failures:\n{}",
             surprises.join("\n")
         );
         Ok(())
@@ -100,37 +94,18 @@ impl Score {
     }
 }
 
-/// Returns the entries for an applier, each with whether it is a race.
-fn expected_failures(applier: Applier, list: &str) -> Result<BTreeMap<(&str, &str), bool>> {
-    let mut entries = BTreeMap::new();
-    for line in list
-        .lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-    {
-        let entry = line.strip_suffix(" race");
-        let words = Vec::from_iter(entry.unwrap_or(line).split_whitespace());
-        let [action, question, beside @ ("flux" | "argocd" | "both")] = words[..] else {
-            bail!("{line:?} is not ACTION QUESTION flux|argocd|both [race]");
-        };
-        ensure!(
-            QUESTIONS.contains(&question),
-            "{line:?} has an unknown question"
-        );
-
-        if beside == "both" || beside == applier.to_string() {
-            if action != WHOLE {
-                let known = actions::named(action).filter(|action| action.runs_beside(applier));
-                known.with_context(|| format!("{line:?} names no action beside {applier}"))?;
-            }
-            ensure!(
-                entries
-                    .insert((action, question), entry.is_some())
-                    .is_none(),
-                "{line:?} repeats an entry"
-            );
-        }
-    }
-    Ok(entries)
+/// Returns the action and the question of an expected failure.
+fn parse_case(applier: Applier, case: &str) -> Result<(&str, &str)> {
+    let (action, question) = case
+        .split_once(' ')
+        .filter(|(_, question)| QUESTIONS.contains(question))
+        .with_context(|| format!("{case:?} is not an action and a question"))?;
+    let is_known = actions::named(action).is_some_and(|action| action.runs_beside(applier));
+    ensure!(
+        is_known || action == WHOLE,
+        "{case:?} names no action beside {applier}"
+    );
+    Ok((action, question))
 }
 
 impl fmt::Display for Score {
@@ -175,17 +150,21 @@ fn a_run_must_fail_exactly_as_listed() {
     #[rustfmt::skip]
     let cases = [
         (false, "", true), (true, "", false),
-        (true, "image 1-live both", true), (false, "image 1-live flux", false), (true, "image 1-live argocd", false),
-        (true, "image 1-live flux race", true), (false, "image 1-live flux race", true),
-        (false, "image 1-told flux", false), (false, "imago 1-live flux", false), (false, "expose 1-live flux", true),
+        (true, "flux image 1-live", true), (false, "flux image 1-live", false), (true, "argocd image 1-live", false),
+        (true, "flux image 1-live race", true), (false, "flux image 1-live race", true),
+        (false, "flux image 1-told", false), (false, "flux imago 1-live", false), (false, "flux expose 1-live", true),
     ];
     for (has_failed, list, is_accepted) in cases {
         let mut score = Score::default();
         score.count("image", 0, 0);
         score.answer("image", Question::Live, has_failed.then(String::new));
         score.answer("image", Question::Live, None);
+        let entries = list
+            .lines()
+            .map(|case| format!("# A fault.\ncompany {case}"));
+        let expected = ExpectedFailures::parse(&String::from_iter(entries)).unwrap();
         assert_eq!(
-            score.check(Applier::Flux, list).is_ok(),
+            score.check(Applier::Flux, &expected).is_ok(),
             is_accepted,
             "{has_failed}, {list}"
         );

@@ -105,14 +105,8 @@ impl Site {
             .terminal
             .home
             .write("platform.agekey", AGE_KEY)?;
-        // Server-side apply of a bare Namespace records no field manager. Flux then adds one, and Argo CD never does.
-        let how = if self.applier == Applier::Flux {
-            "--server-side"
-        } else {
-            ""
-        };
         self.company.run(&format!(
-            "{credentials}; kubectl apply {how} -f namespaces; kubectl apply -f {}/root.yaml",
+            "{credentials}; kubectl apply --server-side -f namespaces; kubectl apply -f {}/root.yaml",
             self.applier
         ))?;
 

@@ -1,7 +1,7 @@
 //! Edits and commits of the same fields, on every way that an edit can take to Git.
 //!
 //! A [`run`] performs [`step`]s, and its [`recorder`] keeps what the oracle needs. [`table`] scripts the steps for each
-//! row of the rule, and [`random`] gets them from [`draw`].
+//! row of the rule, and [`random`] gets them from [`draw`]. [`shrink`] reduces a seed that fails, and [`stored`] keeps it.
 
 mod draw;
 mod parallel;
@@ -10,5 +10,7 @@ mod recorder;
 mod run;
 mod saves;
 mod scenarios;
+mod shrink;
 mod step;
+mod stored;
 mod table;

@@ -17,7 +17,13 @@ pub(super) struct Played {
     pub(super) known_faults: Vec<KnownFault>,
 }
 
+const PANIC: &str = "a panic";
+
 impl Played {
+    pub(super) fn breaks_a_rule(&self) -> bool {
+        self.failures.iter().any(|failure| failure != PANIC)
+    }
+
     /// Plays a run. A panic is a failure too, so that its history is printed.
     pub(super) fn new(
         name: String,
@@ -29,7 +35,7 @@ impl Played {
             name,
             known_faults: oracle::known_faults(&mut run.recorder.record),
             history: format!("{:?}\n{}", run.sim.setup, run.recorder.record),
-            failures: failures.unwrap_or_else(|_| vec!["a panic".to_owned()]),
+            failures: failures.unwrap_or_else(|_| vec![PANIC.to_owned()]),
         }
     }
 }

@@ -1,12 +1,16 @@
 //! Seeded random runs; see docs/contributing/testing.md.
 
-use std::time::{Duration, Instant};
+use std::sync::OnceLock;
+use std::time::Instant;
 
 use testkit::oracle::KnownFault;
+use testkit::tools::expected_failures::ExpectedFailures;
 
 use super::draw::Draw;
 use super::parallel::{Played, play_all};
 use super::run::Run;
+use super::shrink::shrink;
+use super::stored;
 
 const STEPS: usize = 24;
 /// One seed for each fault that the first ones miss. A change of [`Draw`] must keep their histories.
@@ -43,7 +47,12 @@ fn skipped_and_shared_fields_keep_the_rules() {
 
 /// A fault that no longer occurs must lose its excuse.
 #[test]
-fn each_known_fault_occurs_in_its_history() {
+fn each_known_fault_is_listed_and_occurs_in_its_history() {
+    let list = ExpectedFailures::read().unwrap();
+    let mut excused = KnownFault::ALL.map(|fault| format!("{fault:?}"));
+    excused.sort();
+    assert_eq!(Vec::from_iter(list.cases("oracle")), excused);
+
     for fault in KnownFault::ALL {
         let (seed, draw): (u64, fn(u64) -> Draw) = match fault {
             KnownFault::KillLosesReport => (127, with_conflicts),
@@ -73,14 +82,17 @@ fn a_seed_repeats_exactly() {
 
 #[test]
 #[ignore = "runs for a minute or more; part of the suite simulation"]
-fn new_seeds_keep_the_rules() {
-    let (first, started) = (
-        variable("SIMULATION_FIRST_SEED").unwrap_or(1_000),
-        Instant::now(),
-    );
-    let duration = Duration::from_secs(variable("SIMULATION_SECONDS").unwrap_or(60));
+fn more_seeds_keep_the_rules() {
+    let first = variable("SIMULATION_FIRST_SEED").unwrap_or(1_000);
+    let count = variable("SIMULATION_SEEDS").unwrap_or(300);
+    let list = ExpectedFailures::read().unwrap();
+    let listed = stored::histories()
+        .into_iter()
+        .filter(|it| it.is_listed(&list));
+    // Their stored histories stand for these seeds.
+    let failing = Vec::from_iter(listed.map(|history| history.seed));
     check(
-        (first..).take_while(|_| started.elapsed() < duration),
+        (first..first + count).filter(|seed| !failing.contains(seed)),
         with_conflicts,
     );
 }
@@ -95,14 +107,37 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
 
 fn check(seeds: impl Iterator<Item = u64> + Send, draw: fn(u64) -> Draw) {
     let started = Instant::now();
-    let (count, failed) = play_all(seeds, |seed| play(seed, draw(seed)));
+    let first_failed = OnceLock::new();
+    let (count, failed) = play_all(seeds, |seed| {
+        let played = play(seed, draw(seed));
+        if played.breaks_a_rule() {
+            first_failed.get_or_init(|| seed);
+        }
+        played
+    });
     eprintln!(
         "{count} seeds, {:.0} a minute",
         count as f64 * 60.0 / started.elapsed().as_secs_f64()
     );
 
+    if let Some(&seed) = first_failed.get() {
+        print_needed_steps(seed, draw(seed));
+    }
+
     assert!(count > 0, "no seed has run");
     assert_eq!(failed, 0, "seeds fail; repeat one with SIMULATION_SEED");
+}
+
+fn print_needed_steps(seed: u64, mut draw: Draw) {
+    let setup = draw.setup();
+    let (mut run, mut steps) = (Run::new(setup.clone()), Vec::new());
+    for _ in 0..STEPS {
+        let step = draw.step(&run);
+        run.take(&step);
+        steps.push(step);
+    }
+    let needed = shrink(&setup, steps);
+    eprintln!("seed {seed} needs only these steps, with {setup:?}:\n{needed:?}");
 }
 
 fn with_conflicts(seed: u64) -> Draw {
