@@ -357,3 +357,21 @@ spec:
     );
     Ok(())
 }
+
+#[test]
+#[ignore = "an expected failure; suite kustomize"]
+fn the_base_can_drop_a_workload_that_we_have_scaled() -> Result<()> {
+    let mut overlay = Overlay::new(("apps", "Deployment"));
+    let pod = json!({"containers": [{"name": "app", "image": "app:1"}]});
+    overlay.set_base(&pod)?;
+    let mut live = overlay.workload(&pod);
+    live["spec"]["replicas"] = 5.into();
+    ensure!(overlay.apply(Intent::whole(overlay.object(live)?))?);
+
+    let retired = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: rest}\n";
+    overlay
+        .files
+        .insert("base/web.yaml".to_owned(), retired.into());
+    let mut built = Oracle::start(Version::Followed)?.build([(&overlay.files, "prod")])?;
+    built.remove(0).map(drop).map_err(|error| anyhow!(error))
+}
