@@ -41,7 +41,7 @@ fn texts(reason: &str) -> (&'static str, &'static str) {
         "SubstitutedValue" | "RenderDoesNotMatchLive" | "TokenInName" => ("Git has a variable or a reference in place of the value", "change the value where it is defined"),
         "NewSubstitutionToken" => ("the applier would substitute its ${…} token", "escape the token, and commit it yourself"),
         "SuppliedByApplier" => ("the Kustomization or Application sets or substitutes this value", "change it there, or where its variable is defined"),
-        "AppliedElsewhere" => ("the object comes from a chart or a source that is not covered", "change it in its values or its source"),
+        "AppliedElsewhere" => ("the object comes from a chart, a ResourceSet or a source that is not covered", "change it in its values, its template or its source"),
         "NotWatched" => ("edits of this object are not watched, as is usual for Secrets, cluster-scoped objects and appliers", IN_GIT),
         "HelmValues" => ("it could not be written to the values of the chart", "change the values or the chart in Git"),
         "WriteBoundaryRefused" => ("no file takes it without changing something else, such as another cluster or the updates by image automation", IN_GIT),

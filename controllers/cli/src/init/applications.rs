@@ -207,6 +207,11 @@ pub(super) fn target(
         lines.extend(survey.census.denials.iter().cloned());
         return Err(Problem::Input(lines));
     }
+    // The target would not be ready, and no flag removes a root.
+    let mut missing = coverage.missing_roots.iter();
+    if let Some(root) = missing.find(|root| choices.is_applied && choices.roots.contains(root)) {
+        return Err(format!("--root {root} matches nothing that you may list").into());
+    }
 
     let mut spec = json!({"path": options.path, "kustomize": {"patches": "Author"}, "appliers": {"roots": roots, "allowSaves": true}});
     if let Some(watch) = &choices.watch {

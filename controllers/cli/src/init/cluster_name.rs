@@ -18,17 +18,16 @@ const PARENTS: [&str; 7] = [
 ];
 const MAX_LENGTH: usize = 30;
 
-/// Returns the name in the paths of the roots, or else one from the UID of `kube-system`.
+/// Returns the name from `--applier-cluster`, or that in the paths of the roots, or else one from the UID of `kube-system`.
+///
+/// A name from Argo CD's Secrets does not count: two clusters with an Argo CD each may both call themselves `local`.
 pub(super) fn derive<'a>(
     cluster: &Cluster,
+    given_names: &[String],
     roots: impl Iterator<Item = &'a FolderPath>,
 ) -> Option<String> {
-    let named_by_hub = cluster
-        .names
-        .names
-        .first()
-        .filter(|name| !name.contains("://"));
-    let name = named_by_hub
+    let given = given_names.first().filter(|name| !name.contains("://"));
+    let name = given
         .cloned()
         .or_else(|| roots.filter_map(in_path).min())
         .or_else(|| {

@@ -145,7 +145,11 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
         namespace: kube_provider.namespace.clone(),
         name: name.clone(),
     };
-    let stored = stored_appliers(arguments, &cluster, &at, &checkout)?;
+    cluster.check_given_names(&flags.appliers.applier_cluster)?;
+    let existing = existing_spec(arguments, &cluster, &at, &checkout)?;
+    let stored = existing
+        .as_ref()
+        .and_then(|spec| stored_appliers(arguments, &cluster, spec));
     if let Some(stored) = &stored {
         cluster
             .names
@@ -171,6 +175,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
         checkout: &checkout,
         url: &url,
         branch: &branch,
+        has_target: existing.is_some(),
         stored: stored.as_ref(),
     };
     let Derived {
@@ -211,26 +216,27 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
     Ok((cluster, mirror))
 }
 
-/// Returns `spec.appliers` of the target that a later run is about, so that its flags need not be repeated.
-fn stored_appliers(
+/// Returns the spec of the target that a later run is about.
+fn existing_spec(
     arguments: &Arguments,
     cluster: &Cluster,
     at: &Reference,
     checkout: &Checkout,
-) -> Result<Option<Appliers>, Problem> {
+) -> Result<Option<Value>, Problem> {
     let may_be_later_run = arguments.apply || arguments.export;
-    if !may_be_later_run || arguments.cluster.namespace.is_some() {
+    if !may_be_later_run {
         return Ok(None);
     }
-    let target = objects::get(cluster, "GitTarget", at)?.unwrap_or_default();
-    let spec = &target["spec"];
-    let appliers = serde_json::from_value::<Appliers>(spec["appliers"].clone()).ok();
+    let spec = objects::get(cluster, "GitTarget", at)?.map(|mut target| target["spec"].take());
+    Ok(spec.filter(|spec| spec["path"] == serde_json::json!(checkout.folder)))
+}
 
+/// Returns `spec.appliers` of that target, so that its flags need not be repeated.
+fn stored_appliers(arguments: &Arguments, cluster: &Cluster, spec: &Value) -> Option<Appliers> {
+    let appliers = serde_json::from_value::<Appliers>(spec["appliers"].clone()).ok()?;
     // The roots and names of a hub mean nothing in another cluster.
-    Ok(appliers.filter(|appliers| {
-        spec["path"] == serde_json::json!(checkout.folder)
-            && appliers.kube_provider_ref.is_some() == cluster.names.has_hub
-    }))
+    let has_same_appliers = appliers.kube_provider_ref.is_some() == cluster.names.has_hub;
+    (has_same_appliers && arguments.cluster.namespace.is_none()).then_some(appliers)
 }
 
 fn documents(objects: &[Value]) -> String {

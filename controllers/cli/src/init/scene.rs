@@ -35,6 +35,8 @@ pub(super) struct Scene<'a> {
     pub(super) checkout: &'a Checkout,
     pub(super) url: &'a RepositoryUrl,
     pub(super) branch: &'a str,
+    /// Whether this is a later run for an existing target.
+    pub(super) has_target: bool,
     /// `spec.appliers` of the existing target.
     pub(super) stored: Option<&'a Appliers>,
 }
@@ -160,11 +162,12 @@ impl Scene<'_> {
             .flat_map(|shape| &shape.deployments)
             .flat_map(|deployment| &deployment.build)
             .map(|build| &build.path);
+        let given_names = &arguments.cluster.appliers.applier_cluster;
         Ok(Derived {
             cluster_name: arguments
                 .cluster_name
                 .clone()
-                .or_else(|| super::cluster_name::derive(cluster, paths)),
+                .or_else(|| super::cluster_name::derive(cluster, given_names, paths)),
             target,
             hub,
             applier_namespaces,
@@ -182,7 +185,11 @@ impl Scene<'_> {
     ) -> Result<Target, Problem> {
         let appliers = appliers::Appliers::of(deployments, tree, &options.path);
         if let Some(problem) = appliers.rendered(survey.is_own_source) {
-            return Err(problem.into());
+            // An existing target must stay maintainable, for example to replace its token.
+            if !self.has_target {
+                return Err(problem.into());
+            }
+            script.note(&problem);
         }
         options.applied = appliers.builds(options.namespace.as_ref())?;
 

@@ -52,6 +52,11 @@ impl Destinations {
         self.0.is_empty()
     }
 
+    /// Returns whether an Application has this destination.
+    pub fn contains(&self, destination: &str) -> bool {
+        self.0.values().any(|used| used.contains(destination))
+    }
+
     /// Returns the names and servers that mean the cluster at `server`, as far as the Secrets may be read.
     ///
     /// Only Secrets in the `trusted` namespaces count, because an Application's status can name any as its Argo CD's.

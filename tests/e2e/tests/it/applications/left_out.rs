@@ -149,6 +149,26 @@ fn a_cluster_secret_replaces_the_flag(company: &Company) -> Result<()> {
 
     let said = company.init("")?;
     ensure!(appliers(company, "cluster")? == "harbour", "{said}");
+    let name = format!(
+        "kubectl get gittarget {TARGET} -n {OPERATOR_NAMESPACE} -o jsonpath={{.spec.clusterName}}"
+    );
+    ensure!(company.run(&name)?.starts_with("cluster-"), "{said}");
+    for (flag, problem) in [
+        (
+            "--applier-cluster=production",
+            "seems to be another cluster",
+        ),
+        ("--root=argocd/rooot", "matches nothing"),
+    ] {
+        let said = company.run(&format!(
+            "kubectl reverser init --apply --yes {flag} 2>&1 || echo exit $?"
+        ))?;
+        ensure!(
+            said.contains(problem) && said.ends_with("exit 2\n"),
+            "{said}"
+        );
+    }
+
     company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
     company.run_as("ada", &format!("kubectl {}", recolor(1, "of-the-copy")))?;
     company.edit(&recolor(0, "by-the-secret"), "by-the-secret", "app-0/")?;
