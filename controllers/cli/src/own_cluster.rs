@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use applier_api::client::Api;
-use applier_api::cluster_names::ClusterNames;
 use applier_api::registered::Destinations;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::ListParams;
@@ -31,21 +30,19 @@ impl Cluster {
         Ok(self)
     }
 
-    /// Refuses a value of `--applier-cluster` if Argo CD's Secrets give this cluster other names. Edits made here would
-    /// change the files of the cluster that it names.
+    /// Refuses a value of `--applier-cluster` that Argo CD's Secrets show to be another cluster. Edits made here would
+    /// change that cluster's files.
     pub(crate) fn check_given_names(&self, given: &[String]) -> Result<(), Problem> {
         if given.is_empty() || self.names.has_hub {
             return Ok(());
         }
         let api = Api(Some(self.applier_client.clone()));
         let destinations = self.block_on(Destinations::read(&api));
-        let (none, trusted) = (ClusterNames::default(), self.applier_namespaces()?);
-        let own = self.block_on(destinations.of_own_cluster(&api, &self.server, &none, &trusted));
+        let trusted = self.applier_namespaces()?;
 
-        let is_another = |name: &&String| destinations.contains(name) && !own.contains(name);
-        match given.iter().find(is_another).zip(own.first()) {
-            Some((other, own)) => Err(format!(
-                "--applier-cluster={other} seems to be another cluster, because Argo CD knows this one as {own}; leave the flag out. If both names mean this cluster, add the second to spec.appliers.cluster by hand"
+        match self.block_on(destinations.of_another_cluster(&api, &self.server, given, &trusted)) {
+            Some(other) => Err(format!(
+                "--applier-cluster={other} seems to be another cluster, by its Secret in Argo CD; leave the flag out. If it is this cluster after all, add it to spec.appliers.cluster by hand"
             )
             .into()),
             None => Ok(()),

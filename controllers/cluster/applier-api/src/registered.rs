@@ -52,11 +52,6 @@ impl Destinations {
         self.0.is_empty()
     }
 
-    /// Returns whether an Application has this destination.
-    pub fn contains(&self, destination: &str) -> bool {
-        self.0.values().any(|used| used.contains(destination))
-    }
-
     /// Returns the names and servers that mean the cluster at `server`, as far as the Secrets may be read.
     ///
     /// Only Secrets in the `trusted` namespaces count, because an Application's status can name any as its Argo CD's.
@@ -67,18 +62,36 @@ impl Destinations {
         given: &ClusterNames,
         trusted: &BTreeSet<String>,
     ) -> Vec<String> {
-        let installations = Vec::from_iter(self.0.keys().filter(|name| trusted.contains(*name)));
-        let mut registrations = Vec::new();
-        for namespace in &installations {
-            let secrets = api.labelled_secrets(namespace, CLUSTER_SECRETS).await;
-            registrations.extend(secrets.iter().flatten().map(Registration::of));
-        }
-
-        let address = match installations.first().filter(|_| !given.has_hub) {
-            Some(namespace) => Address::read(api, server, namespace).await,
+        let registrations = self.registrations(api, trusted).await;
+        let address = match registrations.first().filter(|_| !given.has_hub) {
+            Some(cluster) => Address::read(api, server, &cluster.installation).await,
             None => None,
         };
         self.own_names(&registrations, address.as_ref(), given)
+    }
+
+    /// Returns the first of some names and servers that the Secrets show to be another cluster than that at `server`, in
+    /// which Argo CD runs.
+    pub async fn of_another_cluster<'n>(
+        &self,
+        api: &Api,
+        server: &str,
+        names: &'n [String],
+        trusted: &BTreeSet<String>,
+    ) -> Option<&'n String> {
+        let registrations = self.registrations(api, trusted).await;
+        let address = Address::read(api, server, &registrations.first()?.installation).await?;
+        let mut names = names.iter();
+        names.find(|name| address.rules_out(name, &registrations))
+    }
+
+    async fn registrations(&self, api: &Api, trusted: &BTreeSet<String>) -> Vec<Registration> {
+        let mut registrations = Vec::new();
+        for namespace in self.0.keys().filter(|name| trusted.contains(*name)) {
+            let secrets = api.labelled_secrets(namespace, CLUSTER_SECRETS).await;
+            registrations.extend(secrets.iter().flatten().map(Registration::of));
+        }
+        registrations
     }
 
     fn own_names(
@@ -184,6 +197,23 @@ impl<'a> Address<'a> {
         is_same_server(self.server, &cluster.server)
             && self.authority.as_ref().is_none_or(shares_authority)
     }
+
+    /// Returns whether a destination is another cluster: it has another server, and either another authority, or this
+    /// cluster has a Secret of its own.
+    fn rules_out(&self, destination: &str, all: &[Registration]) -> bool {
+        let has_own_secret = all.iter().any(|it| it.is_local() || self.leads_to(it));
+        let own_authority = certificates(self.authority.as_deref().unwrap_or_default());
+        let is_another = |cluster: &Registration| {
+            let authority = certificates(&cluster.authority);
+            let are_both_known = !own_authority.is_empty() && !authority.is_empty();
+            let has_other_authority = are_both_known && own_authority.is_disjoint(&authority);
+            let has_other_server =
+                !cluster.is_local() && !is_same_server(self.server, &cluster.server);
+            has_other_server && (has_other_authority || has_own_secret)
+        };
+        all.iter()
+            .any(|cluster| cluster.is_called(destination) && is_another(cluster))
+    }
 }
 
 fn decoded(value: &Value) -> String {
@@ -220,22 +250,27 @@ mod tests {
         format!("-----BEGIN CERTIFICATE-----\n{body}\n-----END CERTIFICATE-----\n")
     }
 
-    /// `used` has `INSTALLATION/DESTINATION`, and `clusters` the installation, name, server and authority of each.
+    fn registration([namespace, name, server, authority]: &[&str; 4]) -> Registration {
+        let config = json!({"tlsClientConfig": {"caData": STANDARD.encode(pem(authority))}});
+        let data = json!({"name": STANDARD.encode(name), "server": STANDARD.encode(server), "config": STANDARD.encode(config.to_string())});
+        Registration::of(&json!({"metadata": {"namespace": namespace}, "data": data}))
+    }
+
+    fn address() -> Address<'static> {
+        Address {
+            server: "https://api.example.com:443/",
+            authority: Some(pem("older") + &pem("ours")),
+        }
+    }
+
+    /// `used` has `INSTALLATION/DESTINATION`.
     fn own_names(used: &[&str], clusters: &[[&str; 4]], given: &ClusterNames) -> Vec<String> {
         let mut destinations = Destinations(BTreeMap::new());
         for (installation, destination) in used.iter().filter_map(|it| it.split_once('/')) {
             let all = destinations.0.entry(installation.to_owned()).or_default();
             all.insert(destination.to_owned());
         }
-        let registration = |[namespace, name, server, authority]: &[&str; 4]| {
-            let config = json!({"tlsClientConfig": {"caData": STANDARD.encode(pem(authority))}});
-            let data = json!({"name": STANDARD.encode(name), "server": STANDARD.encode(server), "config": STANDARD.encode(config.to_string())});
-            Registration::of(&json!({"metadata": {"namespace": namespace}, "data": data}))
-        };
-        let address = (!given.has_hub).then(|| Address {
-            server: "https://api.example.com:443/",
-            authority: Some(pem("older") + &pem("ours")),
-        });
+        let address = (!given.has_hub).then(address);
         let registrations = Vec::from_iter(clusters.iter().map(registration));
         destinations.own_names(&registrations, address.as_ref(), given)
     }
@@ -264,6 +299,30 @@ mod tests {
         let theirs = ["second", "main", THERE, ""];
         assert!(own_names(&["argocd/main"], &[ours, theirs], &given).is_empty());
         assert!(own_names(&["argocd/main", "unread/main"], &[ours], &given).is_empty());
+    }
+
+    #[test]
+    fn a_name_or_server_is_ruled_out_by_its_authority_or_by_a_secret_of_our_own() {
+        let own = ["argocd", "harbour", LOCAL, ""];
+        let cases: [(&[[&str; 4]], bool); 5] = [
+            (&[["argocd", "other", THERE, "theirs"]], true),
+            (&[["argocd", "other", THERE, "ours"], own], true),
+            // A second address of this cluster, a proxy in front of it, and a Secret that cannot be read.
+            (&[["argocd", "other", THERE, "ours"]], false),
+            (&[["argocd", "other", HERE, "proxy"], own], false),
+            (&[own], false),
+        ];
+        for (clusters, is_ruled_out) in cases {
+            let all = Vec::from_iter(clusters.iter().map(registration));
+            for given in ["other", THERE] {
+                assert_eq!(
+                    address().rules_out(given, &all),
+                    is_ruled_out,
+                    "{clusters:?}"
+                );
+            }
+            assert!(!address().rules_out("harbour", &all));
+        }
     }
 
     #[test]
