@@ -8,7 +8,7 @@ use model::{FilesInMemory, Refusal, ResourceId};
 use serde_json::Value;
 
 use super::builder::ROOT;
-use super::case::{Case, Event, Expect, LiveChange, as_live};
+use super::case::{Case, Event, Expect, LiveChange, Supplier, as_live};
 use crate::kustomize::archive::Files;
 use crate::kustomize::oracle::Answer;
 use crate::kustomize::ours;
@@ -18,6 +18,8 @@ use crate::plain_folders::verify::{form, measure, text};
 
 /// Extra changed lines allowed per edit, for the parts of an image or a new entry.
 const SLACK: usize = 6;
+/// The `target` of a delete patch, with its group, kind, name and namespace.
+const TARGET_LINES: usize = 5;
 
 /// The files after planning, and the changes that were written or refused.
 #[derive(Debug)]
@@ -224,7 +226,8 @@ fn compare(case: &Case, landed: &[Event], after: &Files) -> Result<(), String> {
                 gone += lines;
             }
             LiveChange::Create(_) => {
-                budget += SLACK;
+                let is_restored = matches!(event.expect, Expect::Written(Supplier::DeletePatch));
+                budget += SLACK + if is_restored { TARGET_LINES } else { 0 };
                 new_files += 1;
             }
             LiveChange::Delete(value) => {
