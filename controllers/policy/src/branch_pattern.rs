@@ -312,6 +312,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         /// The matcher agrees with the obvious recursive definition.
         #[test]
         fn matching_agrees_with_a_recursive_reference_matcher(pattern in "[ab/*]{1,8}", branch in "[ab]{1,3}(/[ab]{1,3}){0,2}") {

@@ -247,6 +247,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         /// Grants combine by union: order and repetition never matter, and more entries never allow less.
         #[test]
         fn the_union_of_scopes_ignores_order_and_repetition(mut entries in proptest::collection::vec("[abc]|\\*", 0..6), asked in "[abcd]") {

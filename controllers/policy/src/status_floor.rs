@@ -142,6 +142,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         /// At any update rate, writes are a minute apart and the last update is written.
         #[test]
         fn status_writes_are_at_least_the_minimum_interval_apart(gaps in proptest::collection::vec(1u64..50_000, 1..60)) {

@@ -9,7 +9,7 @@ use crds::decode::{self, Lenient};
 use kube::{Resource, ResourceExt};
 use proptest::prelude::*;
 use proptest::sample::select;
-use proptest::test_runner::TestRunner;
+use proptest::test_runner::{RngSeed, TestRunner};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -61,10 +61,14 @@ fn objects(schema: &Value) -> BoxedStrategy<Value> {
 }
 
 fn check<K: Resource<DynamicType = ()> + DeserializeOwned + Serialize>(schema: &Value) {
-    let config = ProptestConfig {
+    let mut config = ProptestConfig {
         failure_persistence: None,
         ..ProptestConfig::default()
     };
+    // `PROPTEST_RNG_SEED` chooses another one.
+    if config.rng_seed == RngSeed::Random {
+        config.rng_seed = RngSeed::Fixed(1);
+    }
     let result = TestRunner::new(config).run(&objects(schema), |mut stored| {
         stored["metadata"] = json!({"name": "a", "uid": "1", "finalizers": ["f"]});
         let Lenient::<K>(object) = serde_json::from_str(&stored.to_string())?;

@@ -172,6 +172,8 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     /// At most one writer exists at any time, a draining holder blocks the others, and the oldest candidate holds once
     /// all have reconciled and drained.
     #[test]

@@ -133,6 +133,8 @@ fn any_verdicts() -> impl Strategy<Value = Vec<Verdict>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     /// Exactly one summary condition is True, and a second pass over the result changes nothing.
     #[test]
     fn exactly_one_of_ready_reconciling_and_stalled_is_true_and_stays_so(verdicts in any_verdicts()) {

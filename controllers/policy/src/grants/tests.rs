@@ -280,6 +280,8 @@ fn any_grants() -> impl Strategy<Value = Vec<SourceGrant>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     /// A union: the order of grants never matters, and adding one never takes anything away.
     #[test]
     fn grants_combine_by_union(mut grants in any_grants(), extra in any_grants(), from in "team-[abc]|platform") {

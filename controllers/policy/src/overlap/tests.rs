@@ -191,6 +191,8 @@ fn any_rules() -> impl Strategy<Value = Vec<RuleCollections<String>>> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     /// In any order of the rules, the kept ones never overlap and none is refused without a conflict.
     #[test]
     fn kept_rules_never_overlap(mut rules in any_rules()) {

@@ -68,6 +68,8 @@ pub(super) enum Setting {
     Sizes(u64, u64),
     /// The seed of a gate, which `--new-seeds` replaces.
     Seed(u64),
+    /// Like `Seed`, for tests that each fix their own.
+    OwnSeed,
 }
 
 pub(super) fn parser(suites: &'static [Suite]) -> impl TypedValueParser<Value = &'static Suite> {
@@ -168,7 +170,7 @@ fn environment(variables: Variables, effort: Effort) -> Vec<(&'static str, Strin
     let values = variables.iter().filter_map(|(name, setting)| {
         let is_set = env::var_os(name).is_some();
         let value = setting.value(effort, is_set)?;
-        if matches!(setting, Setting::Seed(_)) && effort.seed_offset.is_some() {
+        if matches!(setting, Setting::Seed(_) | Setting::OwnSeed) && effort.seed_offset.is_some() {
             println!("new seed: {name}={value}");
         }
         Some((*name, value.to_string()))
@@ -180,6 +182,7 @@ impl Setting {
     /// Returns `None` to keep the value that the caller has set.
     fn value(&self, effort: Effort, is_set: bool) -> Option<u64> {
         match (self, effort.size, effort.seed_offset) {
+            (Self::OwnSeed, _, offset) => offset,
             (Self::Seed(seed), _, Some(offset)) => Some(seed + offset),
             (Self::Seed(_) | Self::Sizes(..), ..) if is_set => None,
             (Self::Fixed(value) | Self::Seed(value), ..)

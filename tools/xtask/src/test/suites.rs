@@ -6,7 +6,7 @@ use anyhow::Result;
 use toolchain::repository::{cargo, root};
 use toolchain::{RustProgram, Tool};
 
-use super::steps::Setting::{Fixed, Seed, Sizes};
+use super::steps::Setting::{Fixed, OwnSeed, Seed, Sizes};
 use super::steps::Step::{
     self, Benchmark, Call, Program, Properties, Scenarios, Tests, Tools, UnitTestsOf,
 };
@@ -53,7 +53,7 @@ const KUSTOMIZE: Variables = &[
     ("KUSTOMIZE_SEED", Seed(1)),
 ];
 const MANY_CASES: Variables = &[("PROPTEST_CASES", Sizes(2000, 10_000)), PROPTEST_SEED];
-const PROPTEST_SEED: (&str, Setting) = ("PROPTEST_RNG_SEED", Seed(1));
+const PROPTEST_SEED: (&str, Setting) = ("PROPTEST_RNG_SEED", OwnSeed);
 const PLANNER: Variables = &[
     ("PLANNER_CASES", Sizes(200, 1000)),
     ("PLANNER_SEED", Seed(1)),
@@ -167,7 +167,7 @@ pub(super) static ALL: &[Suite] = &[
         Tests("manifests", "plan_properties::", MANY_CASES),
         Tests("manifests", "yaml_properties::", MANY_CASES),
         Tests("writer", "cycle::", &[("PROPTEST_CASES", Sizes(200, 1000)), PROPTEST_SEED]),
-        Tests("writer", "applies::", &[("PROPTEST_CASES", Sizes(1000, 4000))]),
+        Tests("writer", "applies::", &[("PROPTEST_CASES", Sizes(1000, 4000)), PROPTEST_SEED]),
     ] },
     Suite { name: "planner", about: "more generated cases for each rule of the planner", steps: &[
         Tests("differential", "plain_folders::", PLANNER), Tests("differential", "kustomize_folders::", PLANNER),

@@ -254,6 +254,8 @@ fn awkward() -> impl Strategy<Value = String> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn a_new_value_is_read_back_or_not_written(file in awkward(), pick in any::<usize>(), value in awkward()) {
         let content = file.as_bytes();

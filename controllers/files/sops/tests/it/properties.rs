@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use sops::{EncryptedDocument, FingerprintMatch};
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), cases: 48, ..ProptestConfig::default() })]
 
     #[test]
     fn any_object_round_trips_through_encryption(first in object(), second in object()) {

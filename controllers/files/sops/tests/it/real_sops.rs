@@ -366,7 +366,7 @@ fn sops_uses_the_generated_configuration() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), cases: 12, ..ProptestConfig::default() })]
 
     #[test]
     fn any_object_round_trips_through_sops(object in strategies::object(), other in strategies::object()) {

@@ -328,6 +328,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn an_edited_tree_and_its_delta_match_the_encoding_of_gix(
             steps in vec(btree_map(name(), prop::option::of((any::<bool>(), 1..4_u8)), 0..20), 1..6),

@@ -120,6 +120,8 @@ impl Read for Trickle<'_> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn corrupted_responses_parse_or_fail_within_limits(
         from in 0..5_usize,

@@ -96,6 +96,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
         #[test]
         fn numbers_behave_as_a_set_with_minimal_ranges(
             one in proptest::collection::vec(0_u64..60, 0..40),

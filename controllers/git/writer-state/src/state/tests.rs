@@ -1171,6 +1171,8 @@ fn nothing_is_planned_until_every_unconfirmed_push_is_resolved() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     /// After any failures and kills, once the remote recovers: every object's last change is published, in order and
     /// once, each is reported once, and the journal is empty.
     #[test]

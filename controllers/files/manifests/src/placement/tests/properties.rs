@@ -57,6 +57,8 @@ fn any_template() -> impl Strategy<Value = String> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
     #[test]
     fn no_template_leaves_the_folder(template in any_template(), object in any_object()) {
         let key = TypeKey::of(&object.served).to_string();

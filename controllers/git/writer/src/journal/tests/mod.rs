@@ -236,7 +236,7 @@ fn a_truncated_journal_replays_every_complete_record_once() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), cases: 64, ..ProptestConfig::default() })]
     #[test]
     fn corruption_is_reported_and_intact_records_are_recovered(
         at in any::<prop::sample::Index>(),

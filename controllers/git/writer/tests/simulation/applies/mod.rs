@@ -6,6 +6,7 @@ mod unclaimed;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use status_store::{ApplyPhase, ApplyReason, FollowedCommit};
+use testkit::tools::expected_failures::ExpectedFailures;
 use writer::BranchMessage;
 use writer::applier::ApplierReport;
 
@@ -357,6 +358,32 @@ fn pushed_part(mut objects: Objects) -> Objects {
         .values_mut()
         .for_each(|data| data.retain(|key, _| key.starts_with("git")));
     objects
+}
+
+/// Reduced from `PROPTEST_RNG_SEED=1` of the property below.
+#[test]
+fn a_removal_that_waits_for_its_apply_during_an_outage_is_no_leftover() {
+    let (key, removes) = (0, false);
+    #[rustfmt::skip]
+    let steps = [
+        Step::Push { object: 2, key, removes }, Step::Restart { edits: false }, Step::ApplyTip,
+        Step::Edit { object: 0, key, removes }, Step::Relist, Step::RemovePushed, Step::Outage,
+    ];
+    let shared = data(&[("git0", "0"), ("user0", "0")]);
+    let mut expected = Objects::from(["s0", "s1"].map(|name| (name.to_owned(), shared.clone())));
+    let mut sim = Simulation::new(&expected, false);
+    sim.has_outages = true;
+    for (number, step) in steps.iter().enumerate() {
+        take(&mut sim, &mut expected, step, format!("v{number}"));
+    }
+
+    let problem = sim.view().leftovers.first().map(|left| format!("{left:?}"));
+    let list = ExpectedFailures::read().unwrap();
+    list.check(
+        "simulation applies::removal-is-an-early-leftover",
+        problem.as_deref(),
+    )
+    .unwrap();
 }
 
 proptest! {

@@ -46,7 +46,11 @@ impl History {
 #[test]
 fn each_stored_history_keeps_the_rules_unless_it_is_listed() {
     let (list, histories) = (ExpectedFailures::read().unwrap(), histories());
-    for name in list.cases("simulation") {
+    // The scenarios of `applies` check their entries themselves.
+    for name in list
+        .cases("simulation")
+        .filter(|name| !name.starts_with("applies::"))
+    {
         assert!(
             histories.iter().any(|it| it.name == name),
             "no history is called {name}"
