@@ -24,4 +24,4 @@ pub use keep_registration::{Departure, RegistrationKeeper, RemovalError, cluster
 pub use names::{ApiName, SecretName, ServiceName};
 pub use registration::{RegistrationMode, RegistrationPlan};
 pub use replicas::Replicas;
-pub use webhook::WebhookKeeper;
+pub use webhook::{Protection, WebhookKeeper};

@@ -254,6 +254,9 @@ attribution:
     enabled: auto
     # -- Pin the webhook's address, failure policy and timeout with a ValidatingAdmissionPolicy.
     guard: true
+    # -- Let a mutating webhook keep edited fields in the writes of Flux and Argo CD, for spec.keepLive: true, false or
+    # auto. auto is on with the webhook above, its guard and rbac.keepLive. See docs/guides/keep-live.md.
+    keepLive: auto
   # -- Rules that give users a name and an email in commits. See docs/guides/attribution.md.
   authorMapping: []
   # -- Set commit authors from audit events, with or without admission. See docs/guides/audit.md.

@@ -235,6 +235,8 @@ words! {
         SharedByClusters = "SharedByClusters",
         /// The operator may not annotate an applier or its source.
         AnnotationForbidden = "AnnotationForbidden",
+        /// The edits that are kept live cannot be stored for the next process.
+        ProtectionsNotStored = "ProtectionsNotStored",
         /// Reading an applier failed, so writes wait.
         ApplierReadFailed = "ApplierReadFailed",
         /// An applier of the folder is deleted, or applies another folder now.

@@ -168,7 +168,7 @@ pub struct GitTargetSpec {
     /// of other targets. No other file is read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub appliers: Option<Appliers>,
-    /// Delays a run of Flux or Argo CD that would revert an edit on its way to Git, and requests a fetch after the
+    /// Keeps Flux or Argo CD from reverting an edit until it has the commit, and requests a fetch after the
     /// push. The KubeProvider's allowedApplierClaims must allow the applier's namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep_live: Option<KeepLive>,

@@ -11,7 +11,7 @@ use model::Operation;
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
-use status_store::change_log::{ProposalState, Row};
+use status_store::change_log::{Liveness, ProposalState, Row};
 use status_store::{Cause, ChangeState, ChangeSubject};
 
 use crate::fields::{Content, ObjectRef, at, column, text_at};
@@ -91,6 +91,13 @@ struct Status {
     /// is not known: with pull requests, for a new or deleted object, and for the output of a HelmRelease.
     #[serde(skip_serializing_if = "Option::is_none")]
     deployed: Option<bool>,
+    /// Until when spec.keepLive keeps the edit live at least, unless Git changes its fields or its commit is deployed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept_until: Option<String>,
+    /// True while a field has lost its edited value in the cluster, whether or not Git gets the edit. Only with
+    /// spec.keepLive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reverted: Option<bool>,
     /// True if the edit was reverted before it reached Git, or its object is not watched.
     #[serde(skip_serializing_if = "Option::is_none")]
     lost: Option<bool>,
@@ -261,6 +268,11 @@ fn status(row: &Row, content: Content, is_copy: bool) -> Status {
     let cause = cause.as_ref();
     Status {
         deployed: (row.is_deployed && matches!(state, State::Pushed)).then_some(true),
+        kept_until: match row.liveness {
+            Some(Liveness::KeptUntil(until)) => Some(format!("{:.0}", timestamp(until))),
+            Some(Liveness::Reverted) | None => None,
+        },
+        reverted: (row.liveness == Some(Liveness::Reverted)).then_some(true),
         lost: None,
         diff: match content {
             Content::Shown => row.diff().to_owned(),

@@ -2,18 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::admissionregistration::v1::ValidatingWebhook;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelectorRequirement;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 
 const SYSTEM_PREFIXES: [&str; 2] = ["kube-", "gke-"];
 
-/// Removes the exclusions of system namespaces from the entries, and returns those namespaces.
-pub(super) fn take(webhooks: &mut [ValidatingWebhook]) -> BTreeSet<String> {
+/// Removes the exclusions of system namespaces from the selectors of entries, and returns those namespaces.
+pub(super) fn take<'a>(
+    selectors: impl Iterator<Item = &'a mut Option<LabelSelector>>,
+) -> BTreeSet<String> {
     let mut namespaces = BTreeSet::new();
-    for selector in webhooks
-        .iter_mut()
-        .filter_map(|it| it.namespace_selector.as_mut())
-    {
+    for selector in selectors.flatten() {
         let taken = selector
             .match_expressions
             .take_if(|all| all.iter().all(is_exclusion));
@@ -67,7 +65,8 @@ mod tests {
             let mut stored = planned.clone();
             stored[0].namespace_selector =
                 serde_json::from_value(json!({"matchExpressions": [requirement]})).unwrap();
-            assert_eq!(take(&mut stored).contains(name), is_tolerated);
+            let selectors = stored.iter_mut().map(|it| &mut it.namespace_selector);
+            assert_eq!(take(selectors).contains(name), is_tolerated);
             assert_eq!(stored == planned, is_tolerated);
         }
     }

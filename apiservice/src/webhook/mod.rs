@@ -1,8 +1,10 @@
-//! Keeps the admission webhook in line with what is watched and held, and checks that its reviews arrive.
+//! Keeps the admission webhooks in line with what is watched, and checks that their reviews arrive.
 //!
-//! [`plan`] decides the entries, [`origins`] reads what it needs to know about types, and [`probe`] is the check.
+//! [`plan`] decides the validating entries and [`mutating`] the one for `spec.keepLive`. [`origins`] reads what they need to
+//! know about types, and [`probe`] is the check.
 
 mod exclusions;
+mod mutating;
 mod origins;
 mod plan;
 mod probe;
@@ -16,14 +18,16 @@ use attribution::AdmissionSource;
 use attribution::admission::{Coverage, Watched, WebhookStatus};
 use futures::stream::BoxStream;
 use futures::{StreamExt, future};
-use k8s_openapi::api::admissionregistration::v1::ValidatingWebhookConfiguration;
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
+};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::PostParams;
 use kube::core::PartialObjectMeta;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::watcher::{Config, watcher};
 use kube::{Api, Client, Resource};
-use model::{KubeProviderKey, TypeId};
+use model::{KubeProviderKey, Namespace, ResourceId, Scope, TypeId};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
@@ -44,7 +48,7 @@ const STARTUP: Duration = Duration::from_secs(15);
 /// How long after the last successful probe commits and saves fall back to the committer.
 const FALLBACK: Duration = Duration::from_secs(60);
 
-/// Fills one `ValidatingWebhookConfiguration`. It never creates one, so nothing outlasts an uninstall.
+/// Fills the validating and the mutating configuration of one name. It never creates one, so nothing outlasts an uninstall.
 pub struct WebhookKeeper {
     /// A client that writes only while this process leads.
     pub client: Client,
@@ -53,10 +57,21 @@ pub struct WebhookKeeper {
     /// The route of the extension API that receives reviews.
     pub path: String,
     pub source: AdmissionSource,
-    /// Whether a target may deny the runs of appliers.
-    pub needs_run_reviews: watch::Receiver<bool>,
+    pub protection: Protection,
     /// Returns a KubeProvider to probe with.
     pub provider: Box<dyn Fn() -> Option<KubeProviderKey> + Send + Sync>,
+}
+
+/// What `spec.keepLive` needs of the webhooks.
+pub struct Protection {
+    /// The route that receives the updates of appliers.
+    pub path: String,
+    /// The operator's own, which is never protected.
+    pub namespace: Namespace,
+    /// Whether any target protects its edits.
+    pub is_needed: watch::Receiver<bool>,
+    /// Returns the objects that are protected now, whether or not their watches have started.
+    pub objects: Box<dyn Fn() -> BTreeSet<ResourceId> + Send + Sync>,
 }
 
 #[derive(Default)]
@@ -75,6 +90,11 @@ enum RegistrationError {
         "it does not exist; upgrade the Helm release with attribution.admission.enabled=true, or create it without webhooks"
     )]
     Missing,
+    #[error(
+        "it does not exist, or the operator may not update it; upgrade the Helm release with attribution.admission.keepLive=true, \
+         or create it without webhooks"
+    )]
+    MutatingMissing,
     #[error("{}", describe(.0))]
     Api(#[from] kube::Error),
 }
@@ -83,12 +103,15 @@ impl WebhookKeeper {
     /// Runs until it is dropped. The entries then stay, for the next leader.
     pub async fn run(self) -> Infallible {
         let own = Config::default().fields(&format!("metadata.name={}", self.name));
-        let mut edits = changed_names::<ValidatingWebhookConfiguration>(&self.client, own);
+        let mut edits = futures::stream::select(
+            changed_names::<ValidatingWebhookConfiguration>(&self.client, own.clone()),
+            changed_names::<MutatingWebhookConfiguration>(&self.client, own),
+        );
         let mut definitions =
             changed_names::<CustomResourceDefinition>(&self.client, Config::default());
         let mut watched = self.source.watched();
         watched.mark_changed();
-        let mut needs_run_reviews = self.needs_run_reviews.clone();
+        let mut needs_protection = self.protection.is_needed.clone();
         let (mut state, started) = (State::default(), Instant::now());
         // The watches come first, so that a restart does not empty the configuration.
         let mut due = started + LINGER;
@@ -100,7 +123,7 @@ impl WebhookKeeper {
                     continue;
                 }
                 Ok(()) = watched.changed() => state.follow(&watched.borrow_and_update()),
-                Ok(()) = needs_run_reviews.changed() => if state.probed_at.is_some() { DEBOUNCE } else { LINGER },
+                Ok(()) = needs_protection.changed() => if state.probed_at.is_some() { DEBOUNCE } else { LINGER },
                 Some(_) = edits.next(), if state.coverage.status != WebhookStatus::Pending => RETRY,
                 Some(name) = definitions.next() => {
                     let (resource, group) = name.split_once('.').unwrap_or_default();
@@ -118,9 +141,27 @@ impl WebhookKeeper {
             .retain(|_, until| until.is_none_or(|until| until > Instant::now()));
         let wanted: BTreeSet<Watched> = state.wanted.keys().cloned().collect();
         let coverage = &mut state.coverage;
+        let protects = *self.protection.is_needed.borrow();
+        // First, so that the API server has loaded it by the time that the probe arrives.
+        coverage.protection_error = match self.register_mutating(&wanted, protects).await {
+            Err(RegistrationError::Api(kube::Error::Api(error))) if error.code == 409 => {
+                return DEBOUNCE;
+            }
+            result => result.err().map(|error| {
+                format!(
+                    "cannot fill MutatingWebhookConfiguration {}: {error}",
+                    self.name
+                )
+            }),
+        };
         let status = match (
-            self.register(&wanted, &mut state.origins, &mut coverage.excluded)
-                .await,
+            self.register(
+                &wanted,
+                protects,
+                &mut state.origins,
+                &mut coverage.excluded,
+            )
+            .await,
             (self.provider)(),
         ) {
             (Err(RegistrationError::Api(kube::Error::Api(error))), _) if error.code == 409 => {
@@ -148,7 +189,7 @@ impl WebhookKeeper {
                     .await;
                 result.map_or_else(WebhookStatus::ProbeFailed, |()| {
                     coverage.rules = Some(plan.rules);
-                    coverage.reviews_runs = plan.reviews_runs;
+                    coverage.protects = protects;
                     state.probed_at = Some(Instant::now());
                     WebhookStatus::Received
                 })
@@ -185,32 +226,68 @@ impl WebhookKeeper {
     async fn register(
         &self,
         wanted: &BTreeSet<Watched>,
+        protects: bool,
         origins: &mut BTreeMap<TypeId, Origin>,
         excluded: &mut BTreeSet<String>,
     ) -> Result<(Plan, bool), RegistrationError> {
         origins::refresh(&self.client, wanted, origins).await?;
-        let plan = plan::plan(
-            &self.path,
-            wanted,
-            origins,
-            *self.needs_run_reviews.borrow(),
-        );
+        let plan = plan::plan(&self.path, wanted, origins, protects);
         let api = Api::<ValidatingWebhookConfiguration>::all(self.client.clone());
         let mut stored = api
             .get_opt(&self.name)
             .await?
             .ok_or(RegistrationError::Missing)?;
-        *excluded = exclusions::take(stored.webhooks.get_or_insert_default());
+        let entries = stored.webhooks.get_or_insert_default().iter_mut();
+        *excluded = exclusions::take(entries.map(|it| &mut it.namespace_selector));
         let differs = stored.webhooks.as_ref() != Some(&plan.webhooks);
         if differs {
             stored.webhooks = Some(plan.webhooks.clone());
-            let parameters = PostParams {
-                field_manager: Some("gitops-reverser".to_owned()),
-                ..PostParams::default()
-            };
-            api.replace(&self.name, &parameters, &stored).await?;
+            api.replace(&self.name, &parameters(), &stored).await?;
         }
         Ok((plan, differs))
+    }
+
+    async fn register_mutating(
+        &self,
+        wanted: &BTreeSet<Watched>,
+        protects: bool,
+    ) -> Result<(), RegistrationError> {
+        let Protection {
+            path,
+            namespace,
+            objects,
+            ..
+        } = &self.protection;
+        let watched = wanted
+            .iter()
+            .map(|it| (it.type_id.clone(), it.scope.clone()));
+        let protected = objects().into_iter();
+        let protected =
+            protected.filter_map(|id| Some((id.type_id, Scope::Namespace(id.namespace?))));
+        let covered = BTreeSet::from_iter(watched.chain(protected).filter(|_| protects));
+        let planned = Vec::from_iter(mutating::entry(path, namespace, &covered));
+
+        let api = Api::<MutatingWebhookConfiguration>::all(self.client.clone());
+        let mut stored = match api.get(&self.name).await {
+            Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => {
+                return Err(RegistrationError::MutatingMissing);
+            }
+            read => read?,
+        };
+        let entries = stored.webhooks.get_or_insert_default();
+        exclusions::take(entries.iter_mut().map(|it| &mut it.namespace_selector));
+        if *entries != planned {
+            *entries = planned;
+            api.replace(&self.name, &parameters(), &stored).await?;
+        }
+        Ok(())
+    }
+}
+
+fn parameters() -> PostParams {
+    PostParams {
+        field_manager: Some("gitops-reverser".to_owned()),
+        ..PostParams::default()
     }
 }
 

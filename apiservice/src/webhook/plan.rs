@@ -15,11 +15,11 @@ use model::{Scope, TypeId};
 use serde_json::json;
 
 const CHANGES_SOMETHING: &str = "!request.dryRun && object != oldObject";
-/// The writes with which Flux and Argo CD start a run. The operator checks them again, so these only save requests.
+/// The writes with which Flux and Argo CD start a run, which name its revision. The operator checks them again, so these only save requests.
 const HAS_PROGRESS: &str = "has(OBJECT.status) && has(OBJECT.status.conditions) && OBJECT.status.conditions.exists(c, c.type == 'Reconciling' && c.reason == 'Progressing')";
-const STARTS_SYNC: &str = "!request.dryRun && !has(oldObject.operation) && has(object.operation) && has(object.operation.initiatedBy) && has(object.operation.initiatedBy.automated)";
+const STARTS_SYNC: &str = "!request.dryRun && !has(oldObject.operation) && has(object.operation)";
 /// Keeps an expression below the API server's size limit.
-const MAX_NAMES: usize = 300;
+pub(super) const MAX_NAMES: usize = 300;
 
 /// Types that the control plane depends on, or that GKE does not let a webhook match.
 const UNCOVERED_TYPES: [&str; 8] = [
@@ -52,7 +52,6 @@ pub(super) enum Origin {
 pub(super) struct Plan {
     pub(super) webhooks: Vec<ValidatingWebhook>,
     pub(super) rules: BTreeMap<Watched, Rule>,
-    pub(super) reviews_runs: bool,
     /// How a probe's field manager begins. It depends on the entries, so a probe arrives only once they are in effect.
     pub(super) probe_prefix: String,
 }
@@ -151,12 +150,11 @@ pub(super) fn plan(
     Plan {
         webhooks,
         rules,
-        reviews_runs,
         probe_prefix,
     }
 }
 
-/// Returns the entries with which `spec.keepLive` can deny a run.
+/// Returns the entries from which `spec.keepLive` learns that a run has the commit of an edit.
 fn run_entries(path: &str) -> [ValidatingWebhook; 2] {
     let updates = |group, resource: &str| operations(&["UPDATE"], group, vec![resource.to_owned()]);
     let flux = vec![
@@ -225,7 +223,11 @@ fn in_any_namespace() -> String {
     )
 }
 
-fn operations(operations: &[&str], group: &str, resources: Vec<String>) -> RuleWithOperations {
+pub(super) fn operations(
+    operations: &[&str],
+    group: &str,
+    resources: Vec<String>,
+) -> RuleWithOperations {
     RuleWithOperations {
         api_groups: Some(vec![group.to_owned()]),
         api_versions: Some(vec!["*".to_owned()]),
@@ -242,20 +244,10 @@ fn entry(
     rules: Vec<RuleWithOperations>,
     expression: String,
 ) -> ValidatingWebhook {
-    // The API server calls itself, and forwards the review with its front-proxy certificate.
-    let service = ServiceReference {
-        namespace: "default".to_owned(),
-        name: "kubernetes".to_owned(),
-        path: Some(path.to_owned()),
-        port: Some(443),
-    };
     ValidatingWebhook {
         name: format!("{name}.authors.{}", crds::GROUP),
         admission_review_versions: vec!["v1".to_owned()],
-        client_config: WebhookClientConfig {
-            service: Some(service),
-            ..WebhookClientConfig::default()
-        },
+        client_config: client_config(path),
         failure_policy: Some("Ignore".to_owned()),
         match_conditions: Some(vec![MatchCondition {
             name: "is-watched".to_owned(),
@@ -267,6 +259,20 @@ fn entry(
         rules: Some(rules),
         side_effects: "NoneOnDryRun".to_owned(),
         timeout_seconds: Some(1),
+    }
+}
+
+/// The API server calls itself, and forwards the review with its front-proxy certificate.
+pub(super) fn client_config(path: &str) -> WebhookClientConfig {
+    let service = ServiceReference {
+        namespace: "default".to_owned(),
+        name: "kubernetes".to_owned(),
+        path: Some(path.to_owned()),
+        port: Some(443),
+    };
+    WebhookClientConfig {
+        service: Some(service),
+        ..WebhookClientConfig::default()
     }
 }
 

@@ -591,17 +591,17 @@ spec:
                 - message: 'sideEffects, secretRef and releases need values: Edit'
                   rule: self.values == 'Edit' || (self.sideEffects == 'Refuse' && !has(self.secretRef) && !has(self.releases))
               keepLive:
-                description: Delays a run of Flux or Argo CD that would revert an edit on its way to Git, and requests a fetch after the push. The KubeProvider's allowedApplierClaims must allow the applier's namespace.
+                description: Keeps Flux or Argo CD from reverting an edit until it has the commit, and requests a fetch after the push. The KubeProvider's allowedApplierClaims must allow the applier's namespace.
                 properties:
                   timeout:
                     default: 2m
-                    description: 'The longest delay of an applier''s run, from its first denial. 0s delays nothing, and only requests the fetch. Default: "2m".'
+                    description: 'How long the edits of an object are kept live, from the first write that would have reverted one. 0s keeps nothing, and only requests the fetch. Default: "2m".'
                     maxLength: 64
                     pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$
                     type: string
                     x-kubernetes-validations:
-                    - message: must be at most 1h
-                      rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''1h'')'
+                    - message: must be at most 24h
+                      rule: '!self.matches(r''^([0-9]+(\.[0-9]+)?(ns|us|µs|μs|ms|s|m|h))+$'') || duration(self) <= duration(''24h'')'
                 type: object
               kubeProviderRef:
                 description: The KubeProvider to mirror from. Its allowedGitTargets must allow this namespace.
@@ -817,22 +817,22 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               holds:
-                description: The first 20 appliers that spec.keepLive holds, or whose hold has just expired.
+                description: The first 20 appliers with objects that spec.keepLive protects, or whose protection has just expired.
                 items:
-                  description: An applier whose runs wait for a commit.
+                  description: An applier with objects whose edits are kept live.
                   properties:
                     applier:
                       description: The Kustomization, HelmRelease or Application.
                       type: string
                     deadline:
-                      description: When the hold ends at the latest. Absent until a run is denied.
+                      description: When that protection ends at the latest. Absent until a write would have reverted the edit.
                       format: date-time
                       type: string
                     expired:
-                      description: Whether the deadline has passed. The applier then runs, and is not held for another timeout.
+                      description: Whether the deadline has passed. The applier then writes the object once unhindered.
                       type: boolean
                     object:
-                      description: The first edited object that it would revert, as RESOURCE.GROUP NAMESPACE/NAME.
+                      description: The object whose protection ends first, as RESOURCE.GROUP NAMESPACE/NAME.
                       type: string
                   required:
                   - applier

@@ -80,6 +80,26 @@ looks like a first installation, so there lookup finds no Service and auto is of
 {{- end }}
 
 {{/*
+The name of the MutatingWebhookConfiguration of spec.keepLive; empty when that is off. An upgrade with --reuse-values
+does not get the defaults of new values, so an unset one counts as auto.
+*/}}
+{{- define "gitops-reverser.keepLiveWebhook" -}}
+{{- $name := include "gitops-reverser.admissionWebhook" . }}
+{{- $admission := .Values.attribution.admission | default dict }}
+{{- $enabled := toString $admission.keepLive }}
+{{- $isGuarded := and $name (ne (toString $admission.guard) "false") }}
+{{- if eq $enabled "true" }}
+{{- if not $name }}
+{{- fail "attribution.admission.keepLive=true needs the admission webhook; set attribution.admission.enabled=true" }}
+{{- end }}
+{{- $name }}
+{{- else if and $isGuarded (ne $enabled "false") }}
+{{- $role := printf "%s-keep-live" (include "gitops-reverser.fullname" .) }}
+{{- if include "gitops-reverser.isRoleEnabled" (dict "root" . "value" "keepLive" "role" $role) }}{{ $name }}{{ end }}
+{{- end }}
+{{- end }}
+
+{{/*
 Not empty when the value rbac.VALUE turns on a ClusterRole. auto never widens rights at an upgrade. Without a cluster every
 rendering looks like a first installation, so there lookup finds no Service and auto is off.
 */}}

@@ -73,8 +73,12 @@ spec:
       expression: dyn(object)
     - name: old
       expression: dyn(oldObject)
-    - name: annotation
-      expression: "request.resource.group == 'argoproj.io' ? 'argocd.argoproj.io/refresh' : 'reconcile.fluxcd.io/requestedAt'"
+    # A forced upgrade repairs a release that has no drift detection.
+    - name: annotations
+      expression: >-
+        request.resource.group == 'argoproj.io' ? ['argocd.argoproj.io/refresh']
+        : request.resource.group == 'helm.toolkit.fluxcd.io' ? ['reconcile.fluxcd.io/requestedAt', 'reconcile.fluxcd.io/forceAt']
+        : ['reconcile.fluxcd.io/requestedAt']
     - name: newAnnotations
       expression: variables.new.metadata.?annotations.orValue({})
     - name: oldAnnotations
@@ -91,9 +95,9 @@ spec:
       message: the operator may change neither the labels, the finalizers nor the owners of an applier
     - expression: >-
         variables.oldAnnotations.all(key, key in variables.newAnnotations)
-        && variables.newAnnotations.all(key, key == variables.annotation
+        && variables.newAnnotations.all(key, key in variables.annotations
         || (key in variables.oldAnnotations && variables.newAnnotations[key] == variables.oldAnnotations[key]))
-      message: the operator may set only the annotation that requests a reconcile or a refresh
+      message: the operator may set only the annotations that request a reconcile, a refresh or a release's upgrade
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -90,7 +90,11 @@ rules:
   {{- with include "gitops-reverser.admissionWebhook" . }}
   # Without create, so that the operator cannot bring the configuration back after an uninstall.
   - apiGroups: [admissionregistration.k8s.io]
-    resources: [validatingwebhookconfigurations]
+    resources:
+      - validatingwebhookconfigurations
+      {{- if include "gitops-reverser.keepLiveWebhook" $ }}
+      - mutatingwebhookconfigurations
+      {{- end }}
     resourceNames: [{{ . }}]
     verbs: [get, list, watch, update]
   {{- end }}

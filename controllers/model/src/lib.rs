@@ -20,6 +20,7 @@ pub mod fsck;
 pub mod git_host;
 pub mod ignore;
 pub mod image;
+pub mod keep_live;
 mod layout;
 pub mod name;
 pub mod object;

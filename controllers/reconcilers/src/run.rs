@@ -65,6 +65,7 @@ pub struct Reconcilers {
     dispatcher_starts: Starts,
     observer_starts: observers::Starts,
     keeper: keep_live::Keeper,
+    keep_live_store: keep_live::Store,
     loaded: CancellationToken,
 }
 
@@ -145,14 +146,18 @@ impl Reconcilers {
             stores: stores.clone(),
             wakes: wakes.clone(),
             event_recorder: event_recorder.clone(),
+            edit_recorder: edit_reporter.recorder.clone(),
         };
         let (observers, observer_starts) = Observers::new(Arc::new(operator.clone()));
         let keep_live = KeepLive::new(Arc::clone(&clock), keep_live::Metrics::register(registrar)?);
+        let keep_live_store =
+            keep_live::Store::new(client.clone(), &settings.namespace, &settings.lease_prefix);
         let keeper = keep_live::Keeper::new(
             keep_live.clone(),
             Arc::new(operator.clone()),
             client.clone(),
-            supervisor.directory().subscribe_to_changes(),
+            keep_live_store.clone(),
+            supervisor.directory().change_log(),
         );
         let apply_metrics = applier::Metrics::register(registrar)?;
         let (dispatchers, dispatcher_starts) =
@@ -191,6 +196,7 @@ impl Reconcilers {
             dispatcher_starts,
             observer_starts,
             keeper,
+            keep_live_store,
             loaded: CancellationToken::new(),
         })
     }
@@ -200,7 +206,13 @@ impl Reconcilers {
         ReceiverBackend(Arc::clone(&self.context))
     }
 
-    /// Returns the holds of `spec.keepLive`, for the admission webhook.
+    /// Follows the leader's protections, so that a standby can answer for them.
+    pub fn stand_by(&self) -> impl Future<Output = std::convert::Infallible> + Send + use<> {
+        let (store, keep_live) = (self.keep_live_store.clone(), self.keep_live().clone());
+        async move { store.follow(&keep_live).await }
+    }
+
+    /// Returns the protections of `spec.keepLive`, for the admission webhooks.
     pub fn keep_live(&self) -> &KeepLive {
         &self.context.keep_live
     }
@@ -227,7 +239,8 @@ impl Reconcilers {
     }
 
     /// Runs until both tokens are cancelled, or until a task exits unexpectedly.
-    pub async fn run(self, stop: Stop) {
+    pub async fn run(mut self, stop: Stop) {
+        self.keeper.restore().await;
         let context = self.context;
         let mut tasks = JoinSet::new();
         follow_everything(&mut tasks, &context, self.writers);

@@ -104,9 +104,9 @@ impl DirectoryReader {
         self.changes.reader()
     }
 
-    /// Returns every later report of a change. A second call ends the first one's reports.
-    pub fn subscribe_to_changes(&self) -> mpsc::UnboundedReceiver<Row> {
-        self.changes.subscribe()
+    /// Returns the change log itself, for the keeper of `spec.keepLive`, which follows and marks its rows.
+    pub fn change_log(&self) -> ChangeLog {
+        self.changes.clone()
     }
 
     /// Returns every later report of an edit, and each change of its pull request.

@@ -11,9 +11,10 @@ use crate::schema;
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct KeepLive {
-    /// The longest delay of an applier's run, from its first denial. 0s delays nothing, and only requests the fetch.
+    /// How long the edits of an object are kept live, from the first write that would have reverted one. 0s keeps
+    /// nothing, and only requests the fetch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("default" = KeepLive::DEFAULT_TIMEOUT, "x-kubernetes-validations" = [schema::at_most("1h")]))]
+    #[schemars(extend("default" = KeepLive::DEFAULT_TIMEOUT, "x-kubernetes-validations" = [schema::at_most("24h")]))]
     pub timeout: Option<GoDuration>,
 }
 
@@ -28,19 +29,19 @@ impl KeepLive {
     }
 }
 
-/// An applier whose runs wait for a commit.
+/// An applier with objects whose edits are kept live.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Hold {
     /// The Kustomization, HelmRelease or Application.
     pub applier: String,
-    /// The first edited object that it would revert, as RESOURCE.GROUP NAMESPACE/NAME.
+    /// The object whose protection ends first, as RESOURCE.GROUP NAMESPACE/NAME.
     pub object: String,
-    /// When the hold ends at the latest. Absent until a run is denied.
+    /// When that protection ends at the latest. Absent until a write would have reverted the edit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<crate::schema::Timestamp>")]
     pub deadline: Option<Time>,
-    /// Whether the deadline has passed. The applier then runs, and is not held for another timeout.
+    /// Whether the deadline has passed. The applier then writes the object once unhindered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expired: Option<bool>,
 }

@@ -52,7 +52,7 @@ pub struct GitTargetStatus {
     /// The state of a folder that is shared with an applier.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sharing: Option<Sharing>,
-    /// The first 20 appliers that spec.keepLive holds, or whose hold has just expired.
+    /// The first 20 appliers with objects that spec.keepLive protects, or whose protection has just expired.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub holds: Vec<Hold>,
     /// The first 50 overrides from earlier edits that keep a later change in Git from being deployed.

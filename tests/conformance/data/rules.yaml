@@ -1981,10 +1981,10 @@ cases:
   - at:
       - GitTarget spec.keepLive.timeout
     object: GitTargetWithKeepLive
-    accepted: "1h"
-    refused: "61m"
+    accepted: "24h"
+    refused: "24h1m"
     says:
-      - "PLACE: Invalid value: \"61m\": must be at most 1h"
+      - "PLACE: Invalid value: \"24h1m\": must be at most 24h"
   - at:
       - GitTarget spec.keepLive.timeout
     object: GitTargetWithKeepLive

@@ -1,4 +1,4 @@
-//! The route at which the API server delivers admission reviews. It is absent from discovery.
+//! The routes at which the API server delivers admission reviews. They are absent from discovery.
 //!
 //! A review is answered or gets an HTTP error, which the webhook's failure policy ignores. A user's write waits for the
 //! response, so nothing here waits for a leader or for memory.
@@ -6,6 +6,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::request::Parts as Head;
@@ -32,6 +34,8 @@ const MAX_IN_FLIGHT: usize = 32 << 20;
 const MAX_INLINE: usize = 64 << 10;
 /// The API server itself gives up after a second.
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a standby that can answer by itself waits for the leader.
+const LEADER_TIMEOUT: Duration = Duration::from_millis(600);
 
 /// The response to a review.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,8 +43,8 @@ pub enum Answer {
     Allow,
     /// Allows the request, with this warning for the user.
     Warn(String),
-    /// Denies the request, with this message.
-    Deny(String),
+    /// Allows the request, changed by this JSON patch.
+    Patch(Vec<u8>),
 }
 
 /// Takes the reviews that reach the leader.
@@ -53,6 +57,9 @@ pub trait ReviewSink: Send + Sync + 'static {
 
     /// Notes a review that was not recorded. `outcome` is a metric label.
     fn refused(&self, outcome: &str, is_from_api_server: bool);
+
+    /// Returns whether it also takes a review that no leader answers.
+    fn answers_without_leader(&self) -> bool;
 }
 
 pub(super) struct ReviewRoute {
@@ -81,7 +88,7 @@ impl ApiServer {
     #[must_use]
     pub fn with_reviews(mut self, path: String, sink: Arc<dyn ReviewSink>) -> Self {
         let in_flight = Arc::new(Semaphore::new(MAX_IN_FLIGHT));
-        self.reviews = Some(ReviewRoute {
+        self.reviews.push(ReviewRoute {
             path,
             sink,
             in_flight,
@@ -153,6 +160,20 @@ impl ApiServer {
         let read = route.read(body).await;
         match self.forwarder.current() {
             Leader::ThisProcess => route.record(read?).await,
+            leader if route.sink.answers_without_leader() => {
+                let read = read?;
+                if let Leader::At(leader) = leader
+                    && !request.is_forwarded
+                {
+                    let forwarded = self.forward(leader, request, read.0.clone());
+                    if let Ok(Ok(response)) = tokio::time::timeout(LEADER_TIMEOUT, forwarded).await
+                        && response.status().is_success()
+                    {
+                        return Ok(response);
+                    }
+                }
+                route.record(read).await
+            }
             Leader::At(leader) if !request.is_forwarded => {
                 // An empty body makes the leader refuse the review too, so that it knows of the loss.
                 let body = read
@@ -208,9 +229,8 @@ impl ReviewRoute {
         let response = match answer {
             Answer::Allow => json!({"uid": uid, "allowed": true}),
             Answer::Warn(warning) => json!({"uid": uid, "allowed": true, "warnings": [warning]}),
-            // Clients would repeat a conflict at once.
-            Answer::Deny(message) => {
-                json!({"uid": uid, "allowed": false, "status": {"code": 403, "message": message}})
+            Answer::Patch(patch) => {
+                json!({"uid": uid, "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch)})
             }
         };
         let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response});

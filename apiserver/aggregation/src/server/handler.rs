@@ -45,7 +45,7 @@ impl ApiServer {
     ) -> Response<Body> {
         let (mut head, body) = request.into_parts();
         let path = head.uri.path().to_owned();
-        if let Some(reviews) = self.reviews.as_ref().filter(|it| it.path == path) {
+        if let Some(reviews) = self.reviews.iter().find(|it| it.path == path) {
             return Box::pin(self.handle_review(reviews, chain, head, body)).await;
         }
         let query = head.uri.query().unwrap_or_default().to_owned();

@@ -1,7 +1,7 @@
 //! The HTTPS server.
 //!
 //! [`handler`] authenticates, authorizes and answers one request, and [`forward`] finds the replica for it.
-//! [`admission`] is the route for admission reviews.
+//! [`admission`] has the routes for admission reviews.
 
 mod admission;
 mod body;
@@ -119,7 +119,7 @@ pub struct ApiServer {
     watches: Shares,
     forwarded_watches: Shares,
     forwarder: Forwarder,
-    reviews: Option<admission::ReviewRoute>,
+    reviews: Vec<admission::ReviewRoute>,
     // When a refused credential was last logged, so that a stranger cannot fill the log.
     last_rejection_logged: AtomicU64,
 }
@@ -144,7 +144,7 @@ impl ApiServer {
                 limits.watches_per_user.div_ceil(FORWARDED_WATCHES_DIVISOR),
             ),
             forwarder: Forwarder::default(),
-            reviews: None,
+            reviews: Vec::new(),
             limits,
             last_rejection_logged: AtomicU64::new(0),
         }

@@ -491,7 +491,7 @@ impl Run<'_> {
         added.map_err(|error| anyhow!("cannot add a grant to {title}: {error:#}"))?;
         self.note(&match grant.list {
             List::Targets => format!("{title} grants access"),
-            List::Appliers => format!("{title} allows holds"),
+            List::Appliers => format!("{title} allows keeping edits live"),
         });
         Ok(())
     }

@@ -1,12 +1,14 @@
 //! Decides whether the target gets `spec.keepLive`, and says what that does.
 
-use crds::git_target::KeepLive;
 use serde_json::{Value, json};
 
 use super::Arguments;
 use super::mirror::Mirror;
 use super::script::Script;
 use crate::Problem;
+
+/// Long enough for a review, or for an outage of the Git host.
+const TIMEOUT: &str = "1h";
 
 /// Sets the field. An `existing` target keeps what it has, unless a flag says otherwise.
 pub(super) fn choose(
@@ -34,17 +36,17 @@ pub(super) fn choose(
     }
 
     // A management cluster does not send us its admission reviews.
-    let timeout = if mirror.hub.is_some() {
-        "0s"
-    } else {
-        KeepLive::DEFAULT_TIMEOUT
-    };
+    let timeout = if mirror.hub.is_some() { "0s" } else { TIMEOUT };
     spec["keepLive"] = json!({"timeout": timeout});
     script.note("After a commit, Flux or Argo CD is asked to fetch it.");
     if mirror.hub.is_none() {
         script.comment(&format!(
-            "Until then it does not revert the edit, so an editor can delay a release of that application by up to {timeout}."
+            "Until then a mutating webhook keeps the edited field in its writes, so an unreviewed value can outlast Git by {timeout}."
         ));
+        script.comment("Whoever controls the operator could change other fields that way, also beside a protected branch.");
+        if mirror.pull_requests.is_some() {
+            script.note("With Argo CD, turn on ServerSideDiff=true. Otherwise an Application with an unmerged edit is OutOfSync, and each commit runs its hooks.");
+        }
     }
     script.comment("That is spec.keepLive, with a grant in the KubeProvider's allowedApplierClaims; --no-keep-live leaves both out.");
     Ok(())

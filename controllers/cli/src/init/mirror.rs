@@ -48,7 +48,7 @@ pub(super) struct Mirror {
     pub(super) side_branch: Option<String>,
     pub(super) kube_provider: Reference,
     pub(super) hub: Option<Hub>,
-    /// The namespaces in which `spec.keepLive` would hold appliers, as a grant spells them.
+    /// The namespaces in which `spec.keepLive` needs the grant for appliers, as a grant spells them.
     pub(super) applier_namespaces: std::collections::BTreeSet<String>,
     /// The namespace of the GitProvider, the GitBranch and the Secrets.
     pub(super) branch_namespace: String,

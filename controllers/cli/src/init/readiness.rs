@@ -21,7 +21,7 @@ use crate::complain;
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a target may be stalled before that counts as its result. Its references may be new too.
 const STALL_GRACE: Duration = Duration::from_secs(10);
-/// How long the operator gets to check whether it can hold appliers.
+/// How long the operator gets to check whether it can keep edits live.
 const KEEP_LIVE_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl Run<'_> {

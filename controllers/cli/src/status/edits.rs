@@ -14,6 +14,10 @@ pub(super) struct ChangeStatus {
     pull_request_url: Option<String>,
     #[serde(default)]
     deployed: bool,
+    #[serde(rename = "keptUntil")]
+    kept_until: Option<String>,
+    #[serde(default)]
+    reverted: bool,
     #[serde(default)]
     pub(super) lost: bool,
     #[serde(default)]
@@ -60,6 +64,11 @@ pub(super) struct Edit {
     pull_request_url: Option<String>,
     /// Whether its applier is known to have applied the commit.
     deployed: bool,
+    /// Until when it is kept live at least.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    kept_until: Option<String>,
+    /// Whether a field has lost its edited value in the cluster, whether or not Git gets the edit.
+    reverted: bool,
     /// Whether it was reverted before it reached Git, or its object is not watched.
     lost: bool,
     /// Whether it is not written, and the object still differs from Git for that reason.
@@ -105,6 +114,8 @@ impl Edit {
             commit: status.commit.clone(),
             pull_request_url: status.pull_request_url.clone(),
             deployed: status.deployed,
+            kept_until: status.kept_until.clone(),
+            reverted: status.reverted,
             lost: status.lost,
             // A pending edit with a cause is held up, for example by a failing push or a build that cannot be read.
             differs: status.state == "Pending" && status.cause.is_some(),
@@ -129,7 +140,35 @@ impl Edit {
         }
     }
 
+    /// Returns whether it is missing from the cluster, and not because a deployed commit has taken it back.
+    pub(super) fn awaits_return(&self) -> bool {
+        self.reverted && !self.deployed
+    }
+
+    /// Returns what an editor has to know about its protection.
+    pub(super) fn protection(&self) -> Option<String> {
+        let until = self.kept_until.as_ref()?;
+        let way_out = match self.state.as_str() {
+            "Proposed" => "undo the edit or close its pull request",
+            _ => "undo the edit",
+        };
+        Some(format!(
+            "kept live until {until} at least; a sync does not remove it, so {way_out} to take it back"
+        ))
+    }
+
     pub(super) fn result(&self) -> String {
+        match (self.reverted, self.deployed) {
+            (true, true) => format!(
+                "committed as {:.7}, no longer live",
+                self.commit.as_deref().unwrap_or_default()
+            ),
+            (true, false) => format!("reverted, {}", self.result_in_git()),
+            (false, _) => self.result_in_git(),
+        }
+    }
+
+    fn result_in_git(&self) -> String {
         let commit = format!("{:.7}", self.commit.as_deref().unwrap_or_default());
         match (self.state.as_str(), &self.pull_request_url) {
             ("Pending", _) if self.reason.is_some() => "waits".to_owned(),

@@ -62,7 +62,7 @@ pub(super) struct Target {
     /// The deployed types whose edits are neither committed nor reported, as RESOURCE.GROUP.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) unreported_types: Vec<String>,
-    /// The appliers that wait for a commit.
+    /// The appliers with objects whose edits are kept live.
     pub(super) holds: Vec<Hold>,
     /// The overrides from earlier edits that keep a later change in Git from being deployed.
     pub(super) stale_overrides: Vec<StaleOverride>,
@@ -291,7 +291,10 @@ impl StatusReport {
         self.targets
             .iter()
             .all(|target| target.ready && target.in_sync != Some(false))
-            && !self.edits.iter().any(|edit| edit.differs)
+            && !self
+                .edits
+                .iter()
+                .any(|edit| edit.differs || edit.awaits_return())
     }
 }
 

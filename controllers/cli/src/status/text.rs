@@ -49,10 +49,9 @@ impl Layout {
 
     fn edits(&self, edits: &[Edit], is_trial: bool) -> Vec<String> {
         let is_shortened = |position: usize| !self.lists_all && position + MAX_EDITS < edits.len();
-        let shown = edits
-            .iter()
-            .enumerate()
-            .filter(|(position, edit)| edit.differs || !is_shortened(*position));
+        let shown = edits.iter().enumerate().filter(|(position, edit)| {
+            edit.differs || edit.awaits_return() || !is_shortened(*position)
+        });
         let shown = Vec::from_iter(shown.map(|(_, edit)| edit));
         if shown.is_empty() {
             return Vec::new();
@@ -84,9 +83,8 @@ impl Layout {
         let (mut lines, mut last_explanation) = (Vec::from_iter(rows.next()), String::new());
         for (row, edit) in rows.zip(&shown) {
             lines.push(row);
-            let explanation =
-                Vec::from_iter(edit.message.iter().chain(&edit.remedy).map(String::as_str))
-                    .join("; ");
+            let causes = edit.message.iter().chain(&edit.remedy).cloned();
+            let explanation = Vec::from_iter(causes.chain(edit.protection())).join("; ");
             if !explanation.is_empty() && explanation == last_explanation {
                 lines.push("  as above".to_owned());
             } else if !explanation.is_empty() {
@@ -148,7 +146,7 @@ fn headline(target: &Target) -> String {
     format!("GitTarget {} is {state}{message}", target.name)
 }
 
-/// Returns what is held, hidden, not written or lost. Each remedy follows the last line that has it.
+/// Returns what is kept live, hidden, not written or lost. Each remedy follows the last line that has it.
 fn attention(report: &StatusReport) -> Vec<String> {
     let (mut lines, mut by_remedy) = (Vec::new(), BTreeMap::<&str, Vec<String>>::new());
     let of_applications = report.applications.iter().flat_map(|row| &row.unwritten);
@@ -203,14 +201,16 @@ fn describe_hold(hold: &Hold) -> String {
         applier, object, ..
     } = hold;
     match (&hold.deadline, hold.expired) {
-        (_, Some(true)) => format!(
-            "Hold expired: {applier} no longer waits for the commit of {object}, and may revert edits for a while"
-        ),
+        (_, Some(true)) => {
+            format!(
+                "No longer kept live: {applier} may revert an edit of {object}, whose timeout has passed"
+            )
+        }
         (Some(deadline), _) => format!(
-            "Held: {applier} waits for the commit of {object}, until {} at the latest",
+            "Kept live: an edit of {object}, until {applier} has its commit, or {} at the latest",
             deadline.0
         ),
-        (None, _) => format!("Held: {applier} waits for the commit of {object}"),
+        (None, _) => format!("Kept live: an edit of {object}, until {applier} has its commit"),
     }
 }
 

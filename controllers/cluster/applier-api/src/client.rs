@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use kube::api::{GetParams, ListParams, Patch, PatchParams, PostParams, Request};
 use model::applier::FIELD_MANAGER;
-use model::{Applier, ApplierKind, ClaimKey};
+use model::{Applier, ApplierKind, ClaimKey, Namespace, ResourceId, ServedType};
 use serde_json::{Value, json};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -331,6 +331,24 @@ impl Api {
             .send(&secrets, secrets.request()?.list(&params))
             .await?;
         Ok(items(&page["items"]).cloned().collect())
+    }
+
+    /// Reads a namespaced object of any type.
+    pub async fn get_object(
+        &self,
+        served: &ServedType,
+        id: &ResourceId,
+    ) -> Result<Value, ApiError> {
+        let root = if id.type_id.group.is_empty() {
+            "api"
+        } else {
+            "apis"
+        };
+        let namespace = id.namespace.as_ref().map_or("", Namespace::as_str);
+        let (version, plural) = (served.api_version(), &id.type_id.resource);
+        let request = Request::new(format!("/{root}/{version}/namespaces/{namespace}/{plural}"));
+        self.send(id, request.get(id.name.as_str(), &GetParams::default()))
+            .await
     }
 
     /// Returns whether RBAC lets this client patch a type in all namespaces.

@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use crate::client::{items, text};
 use crate::operation::commit_of;
-use crate::{argocd, flux, hold, run};
+use crate::{argocd, flux, hold};
 
 /// Returns the state of the applier of a deployment.
 pub fn reading(applier: &Value, deployment: &Deployment) -> Reading {
@@ -73,7 +73,6 @@ pub fn is_failing(kind: ApplierKind, applier: &Value) -> Option<bool> {
         .all(|key| state["syncResult"][key] == compared[key]);
     match text(&state["phase"]) {
         _ if compared["status"] == "Synced" => Some(false),
-        _ if condition("SyncError").is_some_and(run::is_denial) => None,
         _ if condition("SyncError").is_some() => Some(true),
         None | Some("Succeeded") => Some(false),
         Some("Failed" | "Error") => is_current.then_some(true),

@@ -1,7 +1,6 @@
 //! Gets a pushed commit to an applier, with nothing but the annotations that request a reconcile or a refresh.
 //!
-//! A fetch that is requested after the push has the commit, or a later one. So no history is read, and a squashed merge
-//! needs no special case.
+//! A fetch that is requested after the push has the commit, or a later one. So a squashed merge needs no special case.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,9 +8,9 @@ use std::time::Duration;
 use deployed::spec::argocd::Application;
 use deployed::spec::flux::{GitRepository, Kustomization};
 use deployed::spec::flux_helm::{ChartObject, HelmRelease};
-use model::{ApplierOwner, CommitId, FolderPath, RepoPath, RepositoryId};
+use model::{ApplierOwner, CommitId, RepoPath, RepositoryId};
 use serde_json::Value;
-use tokio::time::{Instant, sleep, sleep_until};
+use tokio::time::{Instant, sleep};
 
 use crate::client::{
     APPLICATION, Api, ApiError, GIT_REPOSITORY, HELM_CHART, HELM_RELEASE, Reference, items, text,
@@ -19,12 +18,12 @@ use crate::client::{
 use crate::deployments::source_of;
 use crate::locate::candidates;
 use crate::operation::commit_of;
+use crate::request_limit::{Permission, RequestLimit};
+use crate::run::Run;
 use crate::{argocd, describe, flux};
 
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const MAX_POLL_INTERVAL: Duration = Duration::from_secs(5);
-/// How long after the push Flux is left alone. A run that has started would revert the edit that follows a `save`.
-const NEXT_EDIT_DELAY: Duration = Duration::from_secs(2);
 /// How long the cache of Flux's Helm controller gets to see new values. Its runs do not say which they have.
 const CACHE_DELAY: Duration = Duration::from_secs(1);
 
@@ -34,9 +33,14 @@ pub struct Fetch {
     /// Sources of other repositories are left alone.
     pub repository: RepositoryId,
     pub commit: CommitId,
+    /// Commits that are known to lack it.
+    pub earlier: BTreeSet<CommitId>,
     /// The files that got Helm values.
     pub values_files: BTreeSet<RepoPath>,
+    /// A time after the push, on the wall clock and on the monotonic one.
+    pub landed_at: model::Millis,
     pub started: Instant,
+    pub limit: RequestLimit,
 }
 
 /// Reads the appliers that a mark names: several only if Applications of several installations share a name.
@@ -68,67 +72,60 @@ pub async fn find(api: &Api, owner: &ApplierOwner) -> Result<Vec<(Reference, Val
     Ok(found)
 }
 
-/// Has Flux reconcile, or Argo CD compare. Returns once Argo CD has decided whether to sync.
-pub async fn request_run(api: &Api, applier: &Reference) -> Result<(), ApiError> {
+/// Has Flux reconcile, or Argo CD compare. With `is_forced`, a HelmRelease is upgraded.
+pub async fn request_run(api: &Api, applier: &Reference, is_forced: bool) -> Result<(), ApiError> {
     if applier.resource == APPLICATION {
         return refresh(api, applier, Instant::now()).await.map(drop);
     }
     let token = jiff::Timestamp::now().to_string();
-    api.patch(applier, flux::request_patch(&token))
-        .await
-        .map(drop)
+    let patch = match is_forced {
+        true => flux::force_patch(&token),
+        false => flux::request_patch(&token),
+    };
+    api.patch(applier, patch).await.map(drop)
 }
 
 impl Fetch {
-    /// Returns once the next run of the applier has the commit, with the revisions that such a run names.
-    pub async fn deliver(
-        &self,
-        applier: &Reference,
-        object: &Value,
-    ) -> Result<Vec<CommitId>, ApiError> {
+    /// Returns once the next run of the applier has the commit, or with `false` if its way there is unknown.
+    pub async fn deliver(&self, applier: &Reference, object: &Value) -> Result<bool, ApiError> {
         if applier.resource == HELM_RELEASE {
-            self.deliver_to_release(&HelmRelease::read(object)).await?;
-            return Ok(Vec::new());
+            return self.deliver_to_release(&HelmRelease::read(object)).await;
         }
         if applier.resource == APPLICATION {
-            return self
-                .deliver_to_application(applier, &Application::read(object))
-                .await;
+            return self.deliver_to_application(applier, object).await;
         }
         match self.git_repository(object).await? {
-            Some(source) => Ok(vec![self.fetch_source(&source).await?]),
-            None => Ok(Vec::new()),
+            Some(source) => self.fetch_source(&source).await.map(|_| true),
+            None => Ok(false),
         }
     }
 
     async fn deliver_to_application(
         &self,
         applier: &Reference,
-        application: &Application,
-    ) -> Result<Vec<CommitId>, ApiError> {
-        let has_inline_values = self
-            .values_files
-            .iter()
-            .any(|file| !reads(application, file));
-        if has_inline_values {
-            self.apply_parent(application.applied_by.as_ref()).await?;
-        }
+        object: &Value,
+    ) -> Result<bool, ApiError> {
+        let run = Run::of(APPLICATION, object);
+        let mut files = self.values_files.iter();
+        let has_inline_values = files.any(|file| run.gets_through_parent(Some(file)));
+        let parent = Application::read(object).applied_by;
+        let has_values = !has_inline_values || self.apply_parent(parent.as_ref()).await?;
 
         // After the parent, so that the comparison has the new spec.
-        let sync = &self.refresh_until_compared(applier).await?["status"]["sync"];
-        let revisions = items(&sync["revisions"]).chain([&sync["revision"]]);
-        Ok(revisions.filter_map(text).filter_map(commit_of).collect())
+        self.refresh_until_compared(applier).await?;
+        Ok(has_values)
     }
 
-    async fn deliver_to_release(&self, release: &HelmRelease) -> Result<(), ApiError> {
-        self.apply_parent(release.applied_by.as_ref()).await?;
+    async fn deliver_to_release(&self, release: &HelmRelease) -> Result<bool, ApiError> {
+        let has_parent = self.apply_parent(release.applied_by.as_ref()).await?;
 
-        if let Some((chart, source)) = self.chart_in_git(release).await? {
-            let mut good = BTreeSet::from([self.fetch_source(&source).await?]);
+        let chart_in_git = self.chart_in_git(release).await?;
+        if let Some((chart, source)) = &chart_in_git {
+            let mut good = BTreeSet::from([self.fetch_source(source).await?]);
             loop {
-                let status = &self.api.get(&chart).await?["status"];
+                let status = &self.api.get(chart).await?["status"];
                 let observed = text(&status["observedSourceArtifactRevision"]).and_then(commit_of);
-                good.extend(flux::artifact(&self.api.get(&source).await?));
+                good.extend(flux::artifact(&self.api.get(source).await?));
                 if observed.is_some_and(|observed| good.contains(&observed)) {
                     break;
                 }
@@ -136,31 +133,34 @@ impl Fetch {
             }
         }
         sleep(CACHE_DELAY).await;
-        Ok(())
+        Ok(has_parent || chart_in_git.is_some())
     }
 
-    /// Returns once the applier of a HelmRelease or an Application has applied the commit.
-    async fn apply_parent(&self, parent: Option<&ApplierOwner>) -> Result<(), ApiError> {
+    /// Returns once the applier of a HelmRelease or an Application has applied the commit, or with `false` if none
+    /// reads our repository.
+    async fn apply_parent(&self, parent: Option<&ApplierOwner>) -> Result<bool, ApiError> {
         let Some(parent) = parent.filter(|parent| parent.kind().is_some()) else {
-            return Ok(());
+            return Ok(false);
         };
+        let mut is_applied = false;
         for (parent, object) in find(&self.api, parent).await? {
             if parent.resource == APPLICATION {
-                self.apply_application(&parent, object).await?;
+                is_applied |= self.apply_application(&parent, object).await?;
             } else if let Some(source) = self.git_repository(&object).await? {
                 self.apply_kustomization(&parent, &source).await?;
+                is_applied = true;
             }
         }
-        Ok(())
+        Ok(is_applied)
     }
 
-    async fn apply_application(&self, parent: &Reference, object: Value) -> Result<(), ApiError> {
+    async fn apply_application(&self, parent: &Reference, object: Value) -> Result<bool, ApiError> {
         let deployments = Application::read(&object).deployments();
         let Some(own) = deployments.iter().find(|deployment| {
             let mut sources = deployment.source.iter();
             sources.any(|source| source.is_in(&self.repository))
         }) else {
-            return Ok(());
+            return Ok(false);
         };
 
         let mut object = self.refresh_until_compared(parent).await?;
@@ -168,7 +168,7 @@ impl Fetch {
             pause(self.started).await;
             object = self.api.get(parent).await?;
         }
-        Ok(())
+        Ok(true)
     }
 
     async fn apply_kustomization(
@@ -177,11 +177,12 @@ impl Fetch {
         source: &Reference,
     ) -> Result<(), ApiError> {
         let mut good = BTreeSet::from([self.fetch_source(source).await?]);
+        let fetched_at = Instant::now();
         loop {
             let reading = describe::flux_reading(&self.api.get(parent).await?);
             good.extend(flux::artifact(&self.api.get(source).await?));
 
-            // Its health check may wait for the release that is held, so the end of the apply counts.
+            // Its health check may wait for the release, so the end of the apply counts.
             let has_ended = !reading.is_running && !reading.is_incomplete;
             let attempted = reading.attempt.commits.iter().filter(|_| has_ended);
             if attempted
@@ -190,32 +191,43 @@ impl Fetch {
             {
                 return Ok(());
             }
-            pause(self.started).await;
+            pause(fetched_at).await;
         }
     }
 
     /// Returns the revision of a GitRepository once it has the commit.
     async fn fetch_source(&self, source: &Reference) -> Result<CommitId, ApiError> {
-        sleep_until(self.started + NEXT_EDIT_DELAY).await;
-
-        // With the commit as the token, the appliers of one source share one request.
-        let token = format!("gitops-reverser-{}", self.commit);
-        let mut repository = self.api.get(source).await?;
-        if flux::artifact(&repository).as_ref() == Some(&self.commit) {
-            return Ok(self.commit.clone());
-        }
-        if flux::requested(&repository) != Some(&token) {
-            repository = self.api.patch(source, flux::request_patch(&token)).await?;
-        }
-
-        // Flux repeats a failed fetch by itself.
         loop {
-            if let Some(Ok(revision)) = flux::fetched(&repository) {
-                return Ok(revision);
+            // Asked before the read, so that the object has any request that the limit knows.
+            let permission = self.limit.permission(source, self.started);
+            let repository = self.api.get(source).await?;
+            if let Some(artifact) = self.artifact_with_commit(&repository) {
+                return Ok(artifact);
+            }
+            match (permission, flux::fetched(&repository)) {
+                (Permission::Requested, Some(Ok(artifact))) => return Ok(artifact),
+                (Permission::Granted(grant), _) => {
+                    let token = format!("gitops-reverser-{}", jiff::Timestamp::now());
+                    self.api.patch(source, flux::request_patch(&token)).await?;
+                    grant.confirm();
+                }
+                // Flux repeats a failed fetch by itself.
+                (Permission::Requested | Permission::Later, _) => {}
             }
             pause(self.started).await;
-            repository = self.api.get(source).await?;
         }
+    }
+
+    /// Flux may have fetched by itself, and then needs no request.
+    fn artifact_with_commit(&self, repository: &Value) -> Option<CommitId> {
+        let artifact = flux::artifact(repository)?;
+        let updated_at = text(&repository["status"]["artifact"]["lastUpdateTime"]);
+        // Flux records whole seconds.
+        let is_newer = updated_at
+            .and_then(model::time::parse_timestamp)
+            .is_some_and(|at| self.landed_at < at + 1000);
+        (artifact == self.commit || (is_newer && !self.earlier.contains(&artifact)))
+            .then_some(artifact)
     }
 
     async fn refresh_until_compared(&self, application: &Reference) -> Result<Value, ApiError> {
@@ -277,17 +289,6 @@ impl Fetch {
             name: repository.metadata.name,
         })
     }
-}
-
-/// Returns whether an Application reads a file by itself: as a values file, or as a part of its chart.
-fn reads(application: &Application, file: &RepoPath) -> bool {
-    let mut charts = application
-        .sources()
-        .filter_map(|(_, source)| FolderPath::root().resolve(source.path.as_deref()?));
-    application
-        .values_files()
-        .any(|values| values.path == *file)
-        || charts.any(|chart| chart == file.parent())
 }
 
 /// Returns an Application after a comparison that began after this call.

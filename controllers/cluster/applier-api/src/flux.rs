@@ -16,10 +16,16 @@ use crate::operation::{Outcome, commit_of, shortened};
 use crate::source::Source;
 
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
+const FORCE_AT: &str = "reconcile.fluxcd.io/forceAt";
 
 /// Asks for a reconcile.
 pub fn request_patch(token: &str) -> Value {
     json!({"metadata": {"annotations": {REQUESTED_AT: token}}})
+}
+
+/// Asks for an upgrade of a HelmRelease, whether or not its chart or values have changed.
+pub fn force_patch(token: &str) -> Value {
+    json!({"metadata": {"annotations": {REQUESTED_AT: token, FORCE_AT: token}}})
 }
 
 /// Suspends or resumes, and asks for a reconcile that acknowledges it.

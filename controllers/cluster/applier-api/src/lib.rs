@@ -4,8 +4,8 @@
 //! patches. [`client`] sends the requests, and [`locate`] finds an applier. [`census`] lists all with each [`generator`], and
 //! [`coverage`] decides which of those a target covers. [`cluster_names`] says which deploy to the source cluster, and
 //! [`registered`] finds Argo CD's names for it. [`inspection`] reads one for a claim, and
-//! [`describe_marked`] for a command. [`run`] recognizes the start of a run in an admission review, and [`fetch`] gets a
-//! commit to an applier. The actors that follow and hold appliers are in the crate `applier`.
+//! [`describe_marked`] for a command. [`run`] says which commits a run applies, and [`fetch`] gets a
+//! commit to an applier, within the [`request_limit`] of its source. The actors that follow and hold appliers are in the crate `applier`.
 
 pub mod argocd;
 pub mod census;
@@ -25,6 +25,7 @@ pub mod locate;
 mod once;
 pub mod operation;
 pub mod registered;
+pub mod request_limit;
 pub mod run;
 pub mod secrets;
 pub mod source;

@@ -1,32 +1,45 @@
-//! Recognizes the write with which an applier starts a run. Each gives up if that write is denied. Pure.
+//! The runs of appliers, as `spec.keepLive` needs them: which commits a run applies, and how it has ended. Pure.
 
 use deployed::spec::argocd::Application;
 use deployed::spec::first;
 use deployed::spec::flux_helm::HelmRelease;
 use model::observation::Inventory;
-use model::{ApplierOwner, CommitId, ResourceId, TypeId};
+use model::{ApplierOwner, CommitId, FolderPath, Millis, RepoPath, ResourceId, TypeId};
 use serde_json::Value;
 
-use crate::client::{APPLICATION, HELM_RELEASE, KUSTOMIZATION, Reference, items, text};
+use crate::client::{APPLICATION, HELM_RELEASE, KUSTOMIZATION, Reference, Resource, items, text};
 use crate::operation::commit_of;
-use crate::{describe, flux};
+use crate::{argocd, describe, flux};
 
-/// How a denial begins. Argo CD copies it into a condition, which is no failure of the Application.
-pub const DENIAL: &str = "GitOps Reverser holds this run";
-
-/// A run that is about to start.
+/// The current or last run of an applier.
 #[derive(Debug, Clone)]
 pub struct Run {
-    pub applier: Reference,
     pub owner: ApplierOwner,
-    pub objects: Objects,
-    /// The commits that it would apply; empty if it does not say.
+    /// The commits that it applies; empty if it does not say.
     pub revisions: Vec<CommitId>,
-    /// The Kustomizations that it has just been waiting for.
-    pub dependencies: Vec<Reference>,
+    /// The files from which an Application reads Helm values by itself.
+    pub values_files: Vec<RepoPath>,
+    /// The folders of an Application's sources, where a chart has its own values.
+    pub folders: Vec<FolderPath>,
 }
 
-/// The objects that a run may revert.
+/// An applier that was read.
+#[derive(Debug, Clone)]
+pub struct Status {
+    pub applier: Reference,
+    pub run: Run,
+    /// Whether no run is under way or requested.
+    pub is_idle: bool,
+    /// Whether Argo CD finds the cluster equal to Git.
+    pub is_synced: bool,
+    /// The applier's message, if its last attempt to write an object has failed.
+    pub failure: Option<String>,
+    /// Set for a HelmRelease whose runs write nothing unless they upgrade it: when the last upgrade began.
+    pub upgraded_at: Option<Millis>,
+    pub objects: Objects,
+}
+
+/// The objects that an applier writes.
 #[derive(Debug, Clone)]
 pub enum Objects {
     Inventory(Inventory),
@@ -37,152 +50,195 @@ pub enum Objects {
 impl Run {
     /// Returns whether objects of this type start runs.
     pub fn is_applier(type_id: &TypeId) -> bool {
-        [KUSTOMIZATION, HELM_RELEASE, APPLICATION]
-            .iter()
-            .any(|resource| resource.is(type_id))
+        resource_of(type_id).is_some()
     }
 
-    /// Returns the run that an update starts. A manual sync is none, nor is a write that changes more.
+    /// Returns the run that an update starts, also by a manual sync.
     pub fn started_by(type_id: &TypeId, old: &Value, new: &Value) -> Option<Self> {
-        let run = if KUSTOMIZATION.is(type_id) {
-            Self::of_kustomization(old, new)
-        } else if HELM_RELEASE.is(type_id) {
-            Self::of_release(old, new)
-        } else if APPLICATION.is(type_id) {
-            Self::of_application(old, new)
-        } else {
-            None
-        }?;
-
-        let changes_more = old["metadata"]["finalizers"] != new["metadata"]["finalizers"]
-            || without_defaults(&old["spec"]) != without_defaults(&new["spec"]);
-        (!changes_more && !describe::is_terminating(new)).then_some(run)
+        let resource = resource_of(type_id)?;
+        let has_run = |applier: &Value| match resource {
+            APPLICATION => !applier["operation"].is_null(),
+            _ => progress(applier).is_some(),
+        };
+        let is_dry_run = new["operation"]["sync"]["dryRun"] == true;
+        (has_run(new) && !has_run(old) && !is_dry_run).then(|| Self::of(resource, new))
     }
 
-    /// Returns whether it applies an object. Anybody can label an object, so its `mark` alone never suffices.
-    pub fn applies(&self, id: &ResourceId, kind: &str, mark: Option<&ApplierOwner>) -> bool {
+    /// Returns whether a commit reaches this applier only through the applier of its own document, so that the
+    /// revisions of a run say nothing about it.
+    pub fn gets_through_parent(&self, values_file: Option<&RepoPath>) -> bool {
+        let reads = |file: &RepoPath| {
+            self.values_files.contains(file) || self.folders.contains(&file.parent())
+        };
+        match self.owner {
+            ApplierOwner::HelmRelease { .. } => true,
+            ApplierOwner::ArgoCd { .. } => values_file.is_some_and(|file| !reads(file)),
+            ApplierOwner::Flux { .. } | ApplierOwner::Manager { .. } => false,
+        }
+    }
+
+    pub(crate) fn of(resource: Resource, applier: &Value) -> Self {
+        let Reference {
+            namespace, name, ..
+        } = Reference::of(resource, applier);
+        let of_flux = |owner, revisions| Self {
+            owner,
+            revisions,
+            values_files: Vec::new(),
+            folders: Vec::new(),
+        };
+        match resource {
+            APPLICATION => Self::of_application(applier),
+            HELM_RELEASE => of_flux(ApplierOwner::HelmRelease { namespace, name }, Vec::new()),
+            _ => of_flux(
+                ApplierOwner::Flux { namespace, name },
+                Vec::from_iter(revision_of_kustomization(applier)),
+            ),
+        }
+    }
+
+    /// A comparison counts only if it leaves nothing to sync, because an earlier sync may still be writing.
+    fn of_application(object: &Value) -> Self {
+        let (application, status) = (Application::read(object), &object["status"]);
+        let sync = if !object["operation"].is_null() {
+            &object["operation"]["sync"]
+        } else if status["sync"]["status"] == "Synced" && !argocd::is_busy(object) {
+            &status["sync"]
+        } else {
+            &status["operationState"]["syncResult"]
+        };
+
+        let folders = application
+            .sources()
+            .filter_map(|(_, source)| FolderPath::root().resolve(source.path.as_deref()?));
+        let revisions = items(&sync["revisions"]).chain([&sync["revision"]]);
+        Self {
+            owner: application.owner(),
+            revisions: revisions.filter_map(text).filter_map(commit_of).collect(),
+            values_files: application.values_files().map(|it| it.path).collect(),
+            folders: folders.collect(),
+        }
+    }
+}
+
+impl Status {
+    pub fn of(applier: &Reference, object: &Value) -> Self {
+        let status = &object["status"];
+        let is_application = applier.resource == APPLICATION;
+        let is_flux_idle = || {
+            progress(object).is_none()
+                && flux::is_handled(object)
+                && status["observedGeneration"] == object["metadata"]["generation"]
+        };
+        let has_failed = flux::ready(object).is_some_and(|ready| ready["status"] == "False");
+
+        Self {
+            applier: applier.clone(),
+            run: Run::of(applier.resource, object),
+            is_idle: match is_application {
+                true => !argocd::is_busy(object),
+                // A generation that fails is not always recorded as observed.
+                false => is_flux_idle() || (has_failed && progress(object).is_none()),
+            },
+            is_synced: is_application && status["sync"]["status"] == "Synced",
+            failure: failure(applier.resource, object).map(str::to_owned),
+            upgraded_at: upgraded_at(object).filter(|_| applier.resource == HELM_RELEASE),
+            objects: Objects::of(applier.resource, object),
+        }
+    }
+
+    /// Returns whether the failure is about an object of this name. Flux and Helm say that only in their text.
+    pub fn has_failed_on(&self, id: &ResourceId) -> bool {
+        let is_separator = |letter: char| !letter.is_alphanumeric() && !"-.".contains(letter);
+        let mut words = self.failure.iter().flat_map(|it| it.split(is_separator));
+        words.any(|word| word == id.name.as_str())
+    }
+
+    /// Returns whether it writes an object. Anybody can label an object, so its mark alone never suffices.
+    pub fn applies(&self, id: &ResourceId, kind: &str) -> bool {
         match &self.objects {
             Objects::Inventory(inventory) => inventory.contains(id, kind),
-            Objects::Namespace(namespace) => {
-                id.namespace
-                    .as_ref()
-                    .is_some_and(|own| own.as_str() == namespace)
-                    && mark.is_none_or(|mark| *mark == self.owner)
+            Objects::Namespace(namespace) => id
+                .namespace
+                .as_ref()
+                .is_some_and(|own| own.as_str() == namespace),
+        }
+    }
+}
+
+impl Objects {
+    fn of(resource: Resource, applier: &Value) -> Self {
+        if resource == APPLICATION {
+            let compared = Vec::from_iter(items(&applier["status"]["resources"]).cloned());
+            return Self::Inventory(describe::argocd_inventory(&compared, &Value::Null));
+        }
+        match describe::flux_inventory(applier) {
+            None if resource == HELM_RELEASE => {
+                let HelmRelease { metadata, spec, .. } = HelmRelease::read(applier);
+                let namespace = first(&[&spec.target_namespace]).unwrap_or(&metadata.namespace);
+                Self::Namespace(namespace.to_owned())
             }
+            inventory => Self::Inventory(inventory.unwrap_or_default()),
         }
     }
+}
 
-    fn of_kustomization(old: &Value, new: &Value) -> Option<Self> {
-        let progress = added_progress(old, new)?;
-        let applier = Reference::of(KUSTOMIZATION, new);
-        // Only the message has the revision. Without it, the run waits until the fetch is confirmed.
-        let words = text(&progress["message"]).unwrap_or_default().split(' ');
+fn resource_of(type_id: &TypeId) -> Option<Resource> {
+    [KUSTOMIZATION, HELM_RELEASE, APPLICATION]
+        .into_iter()
+        .find(|resource| resource.is(type_id))
+}
 
-        let has_waited =
-            flux::ready(old).is_some_and(|ready| ready["reason"] == "DependencyNotReady");
-        let dependencies = items(&new["spec"]["dependsOn"]).filter(|_| has_waited);
-        let dependency = |named: &Value| Reference {
-            resource: KUSTOMIZATION,
-            namespace: text(&named["namespace"])
-                .unwrap_or(&applier.namespace)
-                .to_owned(),
-            name: text(&named["name"]).unwrap_or_default().to_owned(),
-        };
-        Some(Self {
-            owner: ApplierOwner::Flux {
-                namespace: applier.namespace.clone(),
-                name: applier.name.clone(),
-            },
-            objects: Objects::Inventory(describe::flux_inventory(new).unwrap_or_default()),
-            revisions: words.filter_map(commit_of).collect(),
-            dependencies: dependencies.map(dependency).collect(),
-            applier,
-        })
-    }
+/// Returns the condition that Flux has while it runs.
+fn progress(applier: &Value) -> Option<&Value> {
+    items(&applier["status"]["conditions"]).find(|condition| {
+        condition["type"] == "Reconciling" && condition["reason"] == "Progressing"
+    })
+}
 
-    fn of_release(old: &Value, new: &Value) -> Option<Self> {
-        let is_local = new["spec"]["kubeConfig"].is_null();
-        added_progress(old, new).filter(|_| is_local)?;
-
-        let HelmRelease { metadata, spec, .. } = HelmRelease::read(new);
-        let namespace = first(&[&spec.target_namespace]).unwrap_or(&metadata.namespace);
-        Some(Self {
-            applier: Reference::of(HELM_RELEASE, new),
-            objects: describe::flux_inventory(new).map_or_else(
-                || Objects::Namespace(namespace.to_owned()),
-                Objects::Inventory,
-            ),
-            owner: ApplierOwner::HelmRelease {
-                namespace: metadata.namespace,
-                name: metadata.name,
-            },
-            revisions: Vec::new(),
-            dependencies: Vec::new(),
-        })
-    }
-
-    fn of_application(old: &Value, new: &Value) -> Option<Self> {
-        let operation = &new["operation"];
-        if !old["operation"].is_null() || operation["initiatedBy"]["automated"] != true {
-            return None;
-        }
-
-        let sync = &operation["sync"];
-        let revisions = items(&sync["revisions"]).chain([&sync["revision"]]);
-        let compared = new["status"]["resources"].as_array()?;
-        Some(Self {
-            applier: Reference::of(APPLICATION, new),
-            owner: Application::read(new).owner(),
-            objects: Objects::Inventory(describe::argocd_inventory(compared, &Value::Null)),
-            revisions: revisions.filter_map(text).filter_map(commit_of).collect(),
-            dependencies: Vec::new(),
-        })
+/// At the start of a run, only the message has the revision.
+fn revision_of_kustomization(kustomization: &Value) -> Option<CommitId> {
+    match progress(kustomization) {
+        Some(progress) => text(&progress["message"])?.split(' ').find_map(commit_of),
+        None => flux::last_attempted(kustomization),
     }
 }
 
-/// Returns whether a condition of an Application reports our denial.
-pub(crate) fn is_denial(condition: &Value) -> bool {
-    text(&condition["message"]).is_some_and(|message| message.contains(DENIAL))
-}
-
-/// Returns the condition that starts a run of Flux. While the old object has it, the writes record an apply.
-fn added_progress<'a>(old: &Value, new: &'a Value) -> Option<&'a Value> {
-    fn progress(object: &Value) -> Option<&Value> {
-        items(&object["status"]["conditions"]).find(|condition| {
-            condition["type"] == "Reconciling" && condition["reason"] == "Progressing"
-        })
+/// Neither a source that cannot be read nor a failed health check counts.
+fn failure(resource: Resource, applier: &Value) -> Option<&str> {
+    let status = &applier["status"];
+    if resource == APPLICATION {
+        let state = &status["operationState"];
+        let has_failed = ["Failed", "Error"].iter().any(|it| state["phase"] == *it)
+            || (state["phase"] == "Running" && state["retryCount"].as_u64() > Some(0));
+        return text(&state["message"]).filter(|_| has_failed);
     }
-    progress(new).filter(|_| progress(old).is_none())
-}
-
-/// Argo CD writes the whole Application through its Go types, which drop and add empty values.
-fn without_defaults(value: &Value) -> Value {
-    let reduced: Value = match value {
-        Value::Array(items) => items.iter().map(without_defaults).collect(),
-        Value::Object(fields) => {
-            let reduced = fields
+    let is_failure = |condition: &&Value| {
+        condition["status"] == "False"
+            && ["ReconciliationFailed", "UpgradeFailed"]
                 .iter()
-                .map(|(key, field)| (key.clone(), without_defaults(field)));
-            reduced.filter(|(_, field)| !field.is_null()).collect()
-        }
-        scalar => scalar.clone(),
+                .any(|reason| condition["reason"] == *reason)
     };
-    let is_empty = match &reduced {
-        Value::Array(items) => items.is_empty(),
-        Value::Object(fields) => fields.is_empty(),
-        scalar => *scalar == false || *scalar == 0 || *scalar == "",
-    };
-    if is_empty { Value::Null } else { reduced }
+    let failed = items(&status["conditions"]).find(is_failure);
+    text(&failed.filter(|_| progress(applier).is_none())?["message"])
+}
+
+fn upgraded_at(release: &Value) -> Option<Millis> {
+    let corrects_drift = release["spec"]["driftDetection"]["mode"] == "enabled";
+    let deployed = text(&release["status"]["history"][0]["lastDeployed"])?;
+    model::time::parse_timestamp(deployed)
+        .filter(|_| !corrects_drift && !flux::is_suspended(release))
 }
 
 #[cfg(test)]
 mod tests {
-    use model::{ApplierKind, Namespace, ObjectName};
+    use model::{Namespace, ObjectName};
     use serde_json::json;
 
     use super::*;
 
     const COMMIT: &str = "4f2c4f2c4f2c4f2c4f2c4f2c4f2c4f2c4f2c4f2c";
+    const LATER: &str = "9a1b9a1b9a1b9a1b9a1b9a1b9a1b9a1b9a1b9a1b";
 
     fn settings(namespace: &str) -> ResourceId {
         ResourceId {
@@ -203,12 +259,8 @@ mod tests {
         })
     }
 
-    fn application() -> Value {
-        json!({
-            "metadata": {"namespace": "argocd", "name": "web"},
-            "spec": {"syncPolicy": {"automated": {"prune": false, "selfHeal": true}}},
-            "status": {"resources": [{"kind": "ConfigMap", "namespace": "shop", "name": "settings"}]},
-        })
+    fn status_of(resource: Resource, object: &Value) -> Status {
+        Status::of(&Reference::of(resource, object), object)
     }
 
     #[test]
@@ -227,52 +279,79 @@ mod tests {
     }
 
     #[test]
-    fn a_release_without_an_inventory_applies_only_its_own_objects_in_its_namespace() {
-        let type_id = TypeId::new("helm.toolkit.fluxcd.io", "helmreleases");
-        let run = Run::started_by(&type_id, &flux(None), &flux(Some("Progressing"))).unwrap();
-        let neighbour = ApplierOwner::HelmRelease {
-            namespace: "shop".to_owned(),
-            name: "cache".to_owned(),
+    fn a_manual_sync_is_a_run_unless_it_is_a_dry_run() {
+        let started = |sync: Value| {
+            let operation = json!({"initiatedBy": {"username": "ada"}, "sync": sync});
+            let type_id = TypeId::new("argoproj.io", "applications");
+            Run::started_by(&type_id, &json!({}), &json!({"operation": operation}))
         };
-
-        assert!(run.applies(&settings("shop"), "ConfigMap", Some(&run.owner)));
-        assert!(!run.applies(&settings("shop"), "ConfigMap", Some(&neighbour)));
-        assert!(!run.applies(&settings("tenant"), "ConfigMap", Some(&run.owner)));
-    }
-
-    #[test]
-    fn only_an_automated_sync_that_changes_nothing_else_is_a_run() {
-        let started = |change: fn(&mut Value)| {
-            let mut new = application();
-            new["operation"] =
-                json!({"initiatedBy": {"automated": true}, "sync": {"revision": COMMIT}});
-            change(&mut new);
-            Run::started_by(
-                &TypeId::new("argoproj.io", "applications"),
-                &application(),
-                &new,
-            )
-        };
-
-        let run = started(|new| new["spec"]["syncPolicy"]["automated"] = json!({"selfHeal": true}))
-            .unwrap();
-        assert!(run.applies(&settings("shop"), "ConfigMap", None));
-        assert!(!run.applies(&settings("tenant"), "ConfigMap", Some(&run.owner)));
-
-        assert!(
-            started(|new| new["operation"]["initiatedBy"] = json!({"username": "ada"})).is_none()
+        assert_eq!(
+            started(json!({"revision": COMMIT}))
+                .unwrap()
+                .revisions
+                .len(),
+            1
         );
-        assert!(started(|new| new["spec"]["project"] = "other".into()).is_none());
-        assert!(started(|new| new["metadata"]["finalizers"] = json!(["a"])).is_none());
-        assert!(started(|new| new["metadata"]["deletionTimestamp"] = "now".into()).is_none());
+        assert!(
+            started(json!({"revision": "HEAD"}))
+                .unwrap()
+                .revisions
+                .is_empty()
+        );
+        assert!(started(json!({"revision": COMMIT, "dryRun": true})).is_none());
     }
 
     #[test]
-    fn a_denied_sync_is_no_failure() {
-        let mut denied = application();
-        let message =
-            format!("admission webhook denied the request: {DENIAL} until the commit is fetched");
-        denied["status"]["conditions"] = json!([{"type": "SyncError", "message": message}]);
-        assert_eq!(describe::is_failing(ApplierKind::ArgoCd, &denied), None);
+    fn a_comparison_names_the_revision_only_once_nothing_is_left_to_sync() {
+        for (compared, phase, expected) in [
+            ("Synced", "Succeeded", LATER),
+            ("Synced", "Running", COMMIT),
+            ("OutOfSync", "Succeeded", COMMIT),
+        ] {
+            let application = json!({"status": {
+                "sync": {"status": compared, "revision": LATER},
+                "operationState": {"phase": phase, "syncResult": {"revision": COMMIT}},
+            }});
+            let run = status_of(APPLICATION, &application).run;
+            assert_eq!(run.revisions[0].as_str(), expected, "{compared} {phase}");
+        }
+    }
+
+    #[test]
+    fn only_a_failed_write_of_the_object_itself_counts() {
+        for (reason, message, expected) in [
+            (
+                "ReconciliationFailed",
+                "ConfigMap/shop/settings dry-run failed",
+                true,
+            ),
+            ("UpgradeFailed", r#"ConfigMap "settings" is invalid"#, true),
+            (
+                "ReconciliationFailed",
+                "ConfigMap/shop/settings-2 dry-run failed",
+                false,
+            ),
+            (
+                "HealthCheckFailed",
+                "waiting for ConfigMap/shop/settings",
+                false,
+            ),
+        ] {
+            let ready =
+                json!({"type": "Ready", "status": "False", "reason": reason, "message": message});
+            let status = status_of(KUSTOMIZATION, &json!({"status": {"conditions": [ready]}}));
+            assert_eq!(
+                status.has_failed_on(&settings("shop")),
+                expected,
+                "{message}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_release_without_an_inventory_applies_only_objects_in_its_namespace() {
+        let status = status_of(HELM_RELEASE, &flux(None));
+        assert!(status.applies(&settings("shop"), "ConfigMap"));
+        assert!(!status.applies(&settings("tenant"), "ConfigMap"));
     }
 }

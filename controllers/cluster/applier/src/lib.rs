@@ -2,7 +2,7 @@
 //!
 //! One [`Dispatcher`] per claim does all the writing: it holds the applier, carries out the applies that the branch
 //! writer asks for, and hands the applier back. One [`observer::Observer`] per target finds the appliers of the folder,
-//! and reports what they do. Without a claim, [`keep_live`] delays the runs that would revert an edit.
+//! and reports what they do. Without a claim, [`keep_live`] keeps their writes from reverting an edit.
 
 mod applied;
 mod dispatcher;

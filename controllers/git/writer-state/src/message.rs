@@ -56,8 +56,8 @@ pub enum BranchMessage {
     ConfigureTarget(Box<TargetConfig>),
     /// A target is about to leave: publish its changes without waiting for the window or the push interval.
     DrainTarget(TargetKey),
-    /// An applier has reverted the edits of these objects, or is about to: commit them without waiting for more.
-    CloseWindows(TargetKey, Vec<model::ResourceId>),
+    /// An applier has deployed another value over the waiting edit of this object, so the edit yields to that commit.
+    MarkLate(TargetKey, model::ResourceId),
     /// A target has left the branch. Its planned writes are still published.
     WithdrawTarget(TargetKey),
     /// A withdrawn target was deleted or lost its grant: its writes are dropped if the host refuses them.

@@ -4,6 +4,7 @@
 
 mod diff;
 mod injected;
+mod managers;
 mod masked;
 mod merge;
 mod order;
@@ -23,6 +24,7 @@ use crate::sanitize::copies::SensitiveValues;
 use crate::wildcard::matches;
 
 pub use diff::{Difference, diff, diff_by_name};
+pub(crate) use managers::copy_managers;
 pub use masked::{MaskedValue, masked_values};
 pub(crate) use merge::remove_field;
 pub use merge::{copies_other_fields, copy_fields, may_replace, put};

@@ -336,11 +336,17 @@ fn contains(set: &Value, other: &Value) -> bool {
 
 /// Returns the part of a field set below one step.
 pub(super) fn child<'a>(set: &'a Value, step: &Step) -> Option<&'a Value> {
+    member(set, step).map(|(_, below)| below)
+}
+
+/// The same, with the name of its member.
+pub(super) fn member<'a>(set: &'a Value, step: &Step) -> Option<(&'a String, &'a Value)> {
+    let members = set.as_object()?;
     match step {
-        Step::Key(key) => set.get(format!("f:{key}")),
-        Step::Item(key) => set.as_object()?.iter().find_map(|(member, below)| {
-            let item = serde_json::from_str(member.strip_prefix("k:")?).ok()?;
-            key.matches(&item).then_some(below)
+        Step::Key(key) => members.get_key_value(&format!("f:{key}")),
+        Step::Item(key) => members.iter().find(|(member, _)| {
+            let item = member.strip_prefix("k:").map(serde_json::from_str);
+            item.is_some_and(|item| item.is_ok_and(|item| key.matches(&item)))
         }),
     }
 }

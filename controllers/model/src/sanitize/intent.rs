@@ -10,6 +10,9 @@ use crate::resource::ResourceId;
 /// The Secret that the operator creates in its own namespace once a target encrypts.
 pub const FINGERPRINT_KEY_SECRET: &str = "gitops-reverser-fingerprint-key";
 
+/// The type of the Secret in which the operator stores the edits that `spec.keepLive` protects.
+pub const PROTECTIONS_SECRET_TYPE: &str = "configbutler.ai/protections";
+
 /// Returns why the object is left out, or `None` when it is mirrored.
 pub(super) fn left_out(
     live: &LiveObject,
@@ -59,6 +62,9 @@ fn generated(
             Some("release record of Helm")
         }
         ("", "secrets") if name == FINGERPRINT_KEY_SECRET => Some("key of GitOps Reverser"),
+        ("", "secrets") if secret_type == Some(PROTECTIONS_SECRET_TYPE) => {
+            Some("state of GitOps Reverser")
+        }
         ("", "configmaps" | "endpoints") if leader => Some("leader-election record"),
         ("", "endpoints") if is_generated_endpoints(live, metadata) => {
             Some("endpoints of a Service")

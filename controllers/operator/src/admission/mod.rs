@@ -1,25 +1,64 @@
-//! Answers the admission reviews that the leader has recorded, from published state alone.
+//! Answers admission reviews from published state alone. No request is denied.
+//!
+//! The validating webhook records authors, [`edits`] and runs, and may add a [`warning`]. The mutating one gets the
+//! [`updates`] of appliers.
 
-mod holds;
+mod edits;
+mod updates;
 mod warning;
 
-use aggregation::server::Answer;
-use applier::keep_live::KeepLive;
+use aggregation::server::{Answer, ReviewSink};
+use applier::keep_live::{KeepLive, Run};
+use attribution::AdmissionSource;
 use attribution::admission::Write;
-use model::{Namespace, ResourceId, ServedType};
+use model::{Namespace, ServedType};
 use supervisor::{Mirror, Mirrors};
 
-/// Denies a run that is held. Any other write is allowed, and may start a hold.
-pub(crate) fn answer(mirrors: &Mirrors, keep_live: &KeepLive, write: Write) -> Answer {
-    if let Some(run) = holds::started_run(&write) {
-        return keep_live
-            .review_run(run)
-            .map_or(Answer::Allow, Answer::Deny);
+pub(crate) use self::updates::UpdateSink;
+
+/// Takes the reviews of the validating webhook.
+pub(crate) struct Reviewer {
+    pub(crate) source: AdmissionSource,
+    pub(crate) mirrors: Mirrors,
+    pub(crate) keep_live: KeepLive,
+    pub(crate) own_namespace: Namespace,
+}
+
+impl ReviewSink for Reviewer {
+    fn receive(&self, body: &[u8]) -> Result<(String, Answer), String> {
+        let (uid, write) = self
+            .source
+            .receive(body)
+            .map_err(|error| error.to_string())?;
+        Ok((uid, write.map_or(Answer::Allow, |write| self.answer(write))))
     }
 
-    let deadline = holds::record_edit(mirrors, keep_live, &write);
-    let warning = warning::warning(mirrors, write).or(deadline);
-    warning.map_or(Answer::Allow, Answer::Warn)
+    fn refused(&self, outcome: &str, is_from_api_server: bool) {
+        self.source.refused(outcome, is_from_api_server);
+    }
+
+    fn answers_without_leader(&self) -> bool {
+        false
+    }
+}
+
+impl Reviewer {
+    fn answer(&self, write: Write) -> Answer {
+        if let Some(run) = started_run(&write) {
+            self.keep_live.review_run(run);
+        }
+        let promise = self.record_edit(&write);
+        let warning = warning::warning(&self.mirrors, write).or(promise);
+        warning.map_or(Answer::Allow, Answer::Warn)
+    }
+}
+
+fn started_run(write: &Write) -> Option<Run> {
+    if !Run::is_applier(&write.type_id) {
+        return None;
+    }
+    let (old, new) = (write.old_object.clone()?, write.object.clone()?);
+    Run::started_by(&write.type_id, &old.into(), &new.into())
 }
 
 /// Returns the type under which a target watches the written object. A Scale has no labels, so any selector may match.
@@ -45,10 +84,4 @@ fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
                     || it.selector.matches(|key| metadata["labels"][key].as_str()))
         })?;
     Some(served.clone())
-}
-
-/// Returns whether a target's prune mode keeps the document of an object that is deleted now.
-fn keeps_document(mirror: &Mirror, kind: &str, id: &ResourceId) -> bool {
-    let now = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default();
-    mirror.branch.keeps_document(&mirror.config, kind, id, now)
 }

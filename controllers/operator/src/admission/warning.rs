@@ -5,10 +5,10 @@ use std::sync::Arc;
 use attribution::admission::Write;
 use manifests::text_check::passwords;
 use model::capture::{FolderKind, HelmValues, NoDocumentReason, Origin};
-use model::{ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject};
+use model::{ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject, ResourceId};
 use supervisor::{Mirror, Mirrors};
 
-use super::{keeps_document, watched_as};
+use super::watched_as;
 
 const WILL_BE_RESTORED: &str = "GitOps Reverser will not commit this deletion, so Flux or Argo CD will restore the object; to delete it for good, remove it in Git";
 
@@ -95,7 +95,13 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
     ))
 }
 
-fn adds_credential(old: Option<&DesiredObject>, new: &DesiredObject) -> bool {
+/// Returns whether a target's prune mode keeps the document of an object that is deleted now.
+fn keeps_document(mirror: &Mirror, kind: &str, id: &ResourceId) -> bool {
+    let now = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default();
+    mirror.branch.keeps_document(&mirror.config, kind, id, now)
+}
+
+pub(super) fn adds_credential(old: Option<&DesiredObject>, new: &DesiredObject) -> bool {
     let before = old.map(DesiredObject::value).unwrap_or_default();
     !new.is_sensitive() && passwords::is_added(&before.into(), &new.value().into())
 }

@@ -18,6 +18,7 @@ use super::{BOOL, Flags};
 #[command(next_help_heading = "Attribution")]
 pub struct AttributionFlags {
     /// Set commit authors from admission reviews, by filling this existing ValidatingWebhookConfiguration; off if empty.
+    /// spec.keepLive also fills the MutatingWebhookConfiguration of this name.
     #[arg(long, value_name = "NAME", default_value = "", value_parser = name_or_empty)]
     pub author_admission_webhook: String,
 

@@ -1,19 +1,24 @@
-//! Connects the admission source to the extension API and to the keeper of the webhook configuration.
+//! Connects the admission source to the extension API and to the keeper of the webhook configurations.
 
 use std::sync::Arc;
 
-use aggregation::server::{Answer, ApiServer, ReviewSink};
-use apiservice::WebhookKeeper;
+use aggregation::server::ApiServer;
+use apiservice::{Protection, WebhookKeeper};
 use applier::keep_live::KeepLive;
 use attribution::AdmissionSource;
+use model::Namespace;
 use reconcilers::Reconcilers;
 use supervisor::Mirrors;
 
-use crate::admission::answer;
+use crate::admission::{Reviewer, UpdateSink};
 use crate::settings::Settings;
 
-fn path() -> String {
-    format!("/apis/{}/{}/admissionreviews", views::GROUP, views::VERSION)
+/// The routes of the validating and the mutating webhook.
+const REVIEWS: &str = "admissionreviews";
+const UPDATES: &str = "applierupdates";
+
+fn path(route: &str) -> String {
+    format!("/apis/{}/{}/{route}", views::GROUP, views::VERSION)
 }
 
 /// Returns the admission source, if it is on and attribution has been started.
@@ -21,24 +26,26 @@ pub(super) fn source(settings: &Settings) -> Option<AdmissionSource> {
     settings.resolver.as_ref()?.admission().cloned()
 }
 
-/// Adds the route for reviews, if there is a source.
+/// Adds the routes for reviews, if there is a source.
 pub(super) fn serve(
     server: ApiServer,
     source: Option<AdmissionSource>,
     mirrors: Mirrors,
     keep_live: KeepLive,
+    own_namespace: Namespace,
 ) -> ApiServer {
-    match source {
-        Some(source) => server.with_reviews(
-            path(),
-            Arc::new(Sink {
-                source,
-                mirrors,
-                keep_live,
-            }),
-        ),
-        None => server,
-    }
+    let Some(source) = source else {
+        return server;
+    };
+    let reviewer = Reviewer {
+        source,
+        mirrors,
+        keep_live: keep_live.clone(),
+        own_namespace,
+    };
+    server
+        .with_reviews(path(REVIEWS), Arc::new(reviewer))
+        .with_reviews(path(UPDATES), Arc::new(UpdateSink(keep_live)))
 }
 
 /// Returns the leader's keeper.
@@ -47,37 +54,18 @@ pub(super) fn keeper(
     client: kube::Client,
     reconcilers: &Reconcilers,
 ) -> Option<WebhookKeeper> {
+    let keep_live = reconcilers.keep_live().clone();
     Some(WebhookKeeper {
         client,
         name: settings.admission_webhook.clone()?,
-        path: path(),
+        path: path(REVIEWS),
         source: source(settings)?,
-        needs_run_reviews: reconcilers.keep_live().needs_run_reviews(),
+        protection: Protection {
+            path: path(UPDATES),
+            namespace: settings.identity.namespace.clone(),
+            is_needed: keep_live.needs_webhook(),
+            objects: Box::new(move || keep_live.protected()),
+        },
         provider: Box::new(reconcilers.in_cluster_provider()),
     })
-}
-
-struct Sink {
-    source: AdmissionSource,
-    mirrors: Mirrors,
-    keep_live: KeepLive,
-}
-
-impl ReviewSink for Sink {
-    fn receive(&self, body: &[u8]) -> Result<(String, Answer), String> {
-        let (uid, write) = self
-            .source
-            .receive(body)
-            .map_err(|error| error.to_string())?;
-        Ok((
-            uid,
-            write.map_or(Answer::Allow, |write| {
-                answer(&self.mirrors, &self.keep_live, write)
-            }),
-        ))
-    }
-
-    fn refused(&self, outcome: &str, is_from_api_server: bool) {
-        self.source.refused(outcome, is_from_api_server);
-    }
 }

@@ -131,9 +131,10 @@ impl Control {
         let stop = control.stop_reconcilers.clone();
         control.reconcilers.spawn(async move {
             if let Some(leadership) = leadership {
-                let acquired = stop.orders.run_until_cancelled(leadership.acquired());
-                if acquired.await.is_none() {
-                    return;
+                tokio::select! {
+                    () = stop.orders.cancelled() => return,
+                    _ = leadership.acquired() => {}
+                    never = reconcilers.stand_by(), if webhook.is_some() => match never {},
                 }
             }
             let orders = stop.orders.clone();

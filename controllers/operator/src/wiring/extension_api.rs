@@ -65,6 +65,7 @@ pub(super) struct Backend {
     pub(super) leadership: Option<Leadership>,
     pub(super) admission: Option<attribution::AdmissionSource>,
     pub(super) keep_live: applier::keep_live::KeepLive,
+    pub(super) own_namespace: model::Namespace,
     /// Cancelled once the directory and the mirrors are complete.
     pub(super) loaded: CancellationToken,
 }
@@ -154,6 +155,7 @@ impl ExtensionApi {
             backend.admission,
             backend.mirrors,
             backend.keep_live,
+            backend.own_namespace,
         );
         Arc::new(match backend.leadership {
             Some(leadership) => server.with_leader(leadership.api),

@@ -7,12 +7,13 @@ use std::time::Duration;
 use applier::{Dispatcher, Event, Goal, Handle, Host, Metrics, Order, Progress};
 use futures::future::BoxFuture;
 use kube::{Client, Resource};
-use model::{ClaimKey, Collection, TargetKey};
+use model::{ClaimKey, Collection, ResourceId, TargetKey};
 use status_store::Directory;
 use supervisor::SupervisorHandle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use writer::BranchHandle;
+use writer::effect::LiveReference;
 
 use super::{Claim, watches};
 use crate::context::Stores;
@@ -42,6 +43,8 @@ pub(crate) struct Operator {
     pub(crate) stores: Stores,
     pub(crate) wakes: Wakes,
     pub(crate) event_recorder: EventRecorder,
+    /// For the Events on edited objects.
+    pub(crate) edit_recorder: EventRecorder,
 }
 
 impl Dispatchers {
@@ -172,6 +175,15 @@ impl Host for Operator {
         target: &'a TargetKey,
     ) -> BoxFuture<'a, Option<Arc<writer::cycle::Inspection>>> {
         Box::pin(async move { Some(Arc::clone(&self.supervisor.mirror_of(target).await?.branch)) })
+    }
+
+    fn warn_editor(&self, id: &ResourceId, live: &LiveReference, reason: &str, message: &str) {
+        self.edit_recorder.emit(PendingEvent {
+            about: crate::events::edits::reference(id, live),
+            warning: true,
+            reason: reason.to_owned(),
+            message: message.to_owned(),
+        });
     }
 
     fn emit(&self, claim: Option<&ClaimKey>, event: Event) {

@@ -157,7 +157,7 @@ pub(super) fn lost_event(refusal: &Refusal, live: &LiveReference) -> Option<Pend
     })
 }
 
-fn reference(id: &ResourceId, live: &LiveReference) -> ObjectReference {
+pub(crate) fn reference(id: &ResourceId, live: &LiveReference) -> ObjectReference {
     ObjectReference {
         api_version: Some(live.served.api_version()),
         kind: Some(live.served.kind.clone()),

@@ -4,7 +4,7 @@
 //! and metrics are authoritative. Reports of branch writers have their own queue and are formatted when dequeued, so a
 //! burst of commits cannot displace the Events of reconcilers.
 
-mod edits;
+pub(crate) mod edits;
 mod messages;
 mod writer;
 

@@ -1,4 +1,4 @@
-//! `spec.keepLive`: the settings of a target's holds, `status.holds` and the condition `KeepLiveReady`.
+//! `spec.keepLive`: the settings of a target's protections, `status.holds` and the condition `KeepLiveReady`.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::object_key::NamespacedName;
 const MAX_LISTED: usize = 20;
 const RIGHTS_REMEDY: &str = "set the chart's value rbac.keepLive=true";
 
-/// What decides whether the appliers of a target can be held.
+/// What decides whether the edits of a target can be protected.
 #[derive(Debug, Clone)]
 pub(super) struct Observed {
     pub(super) report: Report,
@@ -27,11 +27,11 @@ pub(super) struct Observed {
     /// The KubeProvider of the appliers' cluster, and the namespaces that it grants.
     pub(super) provider: NamespacedName,
     pub(super) namespaces: NamespaceUnion,
-    /// The state of the webhook, which is `Pending` until it reviews runs. `None` if it is turned off.
+    /// The state of both webhooks, which is `Pending` until they protect edits. `None` if they are turned off.
     pub(super) webhook: Option<WebhookStatus>,
 }
 
-/// Gives the holds the target's settings, or ends them.
+/// Gives the protections the target's settings, or ends them.
 pub(super) fn configure(context: &Context, observed: &observe::Observed) -> Option<Observed> {
     let configured = try_configure(context, observed);
     if configured.is_none() {
@@ -58,6 +58,7 @@ fn try_configure(context: &Context, observed: &observe::Observed) -> Option<Obse
         has_pull_requests: target.branch.as_ref()?.spec.pull_request.is_some(),
         namespaces: namespaces.clone(),
         repository,
+        cluster: provider.spec.secret_ref.as_ref().map(|_| (&key).into()),
         client: context.kube_clients.get(&key),
         role: Arc::new(move |applier| lookup.0.known_role(applier)),
     };
@@ -66,12 +67,7 @@ fn try_configure(context: &Context, observed: &observe::Observed) -> Option<Obse
         .attribution
         .as_ref()
         .and_then(|it| it.admission());
-    let webhook = admission.map(|source| match &*source.coverage().borrow() {
-        coverage if coverage.status == WebhookStatus::Received && !coverage.reviews_runs => {
-            WebhookStatus::Pending
-        }
-        coverage => coverage.status.clone(),
-    });
+    let webhook = admission.map(|source| source.coverage().borrow().protection_status());
     Some(Observed {
         report: context.keep_live.configure(&observed.key, settings),
         has_timeout: timeout > 0,
@@ -113,11 +109,12 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
         missing_grant(observed, keep_live),
         missing_right(observed, keep_live),
         missing_reviews(keep_live),
+        missing_store(keep_live),
     ];
     let (reasons, causes): (Vec<_>, Vec<_>) = problems.into_iter().flatten().unzip();
-    let takes_holds = keep_live.has_timeout && keep_live.is_local;
+    let protects = keep_live.has_timeout && keep_live.is_local;
     let is_checking = (keep_live.is_local && keep_live.report.rights.is_none())
-        || (takes_holds && keep_live.webhook == Some(WebhookStatus::Pending));
+        || (protects && keep_live.webhook == Some(WebhookStatus::Pending));
 
     let (status, reason, message) = match reasons.first() {
         Some(reason) => (
@@ -133,15 +130,17 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
             Reason::Checking,
             "the operator's rights and its webhook have not been checked yet".to_owned(),
         ),
-        None if takes_holds => (
+        None if protects => (
             ConditionStatus::True,
             Reason::Succeeded,
-            "appliers wait for the commit of an edit, and are asked to fetch it".to_owned(),
+            "an edit is kept live until its applier has the commit, which it is asked to fetch"
+                .to_owned(),
         ),
         None => (
             ConditionStatus::True,
             Reason::Succeeded,
-            "appliers are asked to fetch the commit of an edit, and do not wait for it".to_owned(),
+            "appliers are asked to fetch the commit of an edit, and may revert it until then"
+                .to_owned(),
         ),
     };
     set.note(
@@ -175,7 +174,7 @@ fn missing_grant(observed: &observe::Observed, keep_live: &Observed) -> Option<(
         .find(is_missing)?;
 
     let message = format!(
-        "KubeProvider {} does not let namespace {} hold appliers in {namespace}; add that to its spec.allowedApplierClaims",
+        "KubeProvider {} does not grant namespace {} the appliers in {namespace}; add that to its spec.allowedApplierClaims",
         keep_live.provider, observed.key.namespace
     );
     Some((Reason::ApplierNamespaceNotAllowed, message))
@@ -217,7 +216,7 @@ fn missing_reviews(keep_live: &Observed) -> Option<(Reason, String)> {
         _ if !keep_live.has_timeout => return None,
         _ if !keep_live.is_local => (
             Reason::RemoteCluster,
-            "only the operator's own cluster can hold an applier; set spec.keepLive.timeout to 0s to accept that",
+            "only edits in the operator's own cluster can be kept live; set spec.keepLive.timeout to 0s to accept that",
         ),
         None => (
             Reason::NotRegistered,
@@ -228,4 +227,10 @@ fn missing_reviews(keep_live: &Observed) -> Option<(Reason, String)> {
         Some(WebhookStatus::Pending | WebhookStatus::Received) => return None,
     };
     Some((reason, cause.to_owned()))
+}
+
+fn missing_store(keep_live: &Observed) -> Option<(Reason, String)> {
+    let cause = keep_live.report.store_error.as_ref()?;
+    let message = format!("a restart of the operator would end protections: {cause}");
+    (keep_live.has_timeout && keep_live.is_local).then_some((Reason::ProtectionsNotStored, message))
 }

@@ -16,8 +16,8 @@ use tokio::sync::{mpsc, watch};
 
 use crate::{AddedDocuments, ChangeReport};
 pub use proposal::{ProposalEvent, ProposalState, ProposedCommit};
-pub use rows::Row;
 use rows::Rows;
+pub use rows::{Liveness, News, Row, RowKey, WRITER_STOPPED};
 
 /// The log of a process. Clones share it.
 ///
@@ -58,20 +58,26 @@ impl ChangeLog {
         }
     }
 
-    /// Returns every later state of every row, also of those that are not listed. There is one subscriber, which must
-    /// keep reading.
-    pub(crate) fn subscribe(&self) -> mpsc::UnboundedReceiver<Row> {
+    /// Returns every later report, also those that are not listed, and the events of pull requests. There is one
+    /// subscriber, which must keep reading.
+    pub fn subscribe(&self) -> mpsc::UnboundedReceiver<News> {
         let (sender, receiver) = mpsc::unbounded_channel();
         self.0.send_modify(|rows| rows.subscriber = Some(sender));
         receiver
     }
 
-    /// The same for the rows of edits, with a subscriber of its own.
+    /// Returns every later state of the rows of edits, to a subscriber of its own.
     pub(crate) fn subscribe_to_edits(&self) -> mpsc::UnboundedReceiver<Row> {
         let (sender, receiver) = mpsc::unbounded_channel();
         self.0
             .send_modify(|rows| rows.edit_subscriber = Some(sender));
         receiver
+    }
+
+    /// Notes whether the edit of a listed row is still live.
+    pub fn set_liveness(&self, target: &TargetKey, row: RowKey, liveness: Option<Liveness>) {
+        self.0
+            .send_modify(|rows| rows.set_liveness(target, row, liveness));
     }
 
     pub fn reader(&self) -> ChangeReader {
@@ -98,6 +104,7 @@ impl ChangeRecorder {
             report,
             proposal: self.proposed_on.clone().map(ProposedCommit::on),
             is_deployed: false,
+            liveness: None,
         };
         self.log.0.send_modify(|rows| rows.record(row));
     }

@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::{CommitId, GitBranchKey};
+use serde::{Deserialize, Serialize};
 
 /// The way of one commit to the parent branch.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProposedCommit {
     pub state: ProposalState,
     /// The last pull request that is known to contain it.
     pub url: Option<Arc<str>>,
     /// Its branch, while a pull request can still merge it.
-    pub(super) branch: Option<Arc<GitBranchKey>>,
+    branch: Option<Arc<GitBranchKey>>,
 }
 
 /// Whether the parent branch has a commit's changes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProposalState {
     Proposed,
     Merged,
@@ -42,7 +43,8 @@ pub enum ProposalEvent {
 }
 
 impl ProposedCommit {
-    pub(super) fn on(branch: Arc<GitBranchKey>) -> Self {
+    /// Returns the state of a commit that was just pushed to a branch.
+    pub fn on(branch: Arc<GitBranchKey>) -> Self {
         Self {
             state: ProposalState::Proposed,
             url: None,
@@ -50,7 +52,17 @@ impl ProposedCommit {
         }
     }
 
-    pub(super) fn after(mut self, event: &ProposalEvent, commit: &CommitId) -> Self {
+    /// Returns the state of `commit` after an event of some branch.
+    #[must_use]
+    pub fn after(
+        mut self,
+        branch: &GitBranchKey,
+        event: &ProposalEvent,
+        commit: &CommitId,
+    ) -> Self {
+        if self.branch.as_deref() != Some(branch) {
+            return self;
+        }
         let is_final = match event {
             ProposalEvent::Open(url) => {
                 (self.state, self.url) = (ProposalState::Proposed, Some(Arc::clone(url)));

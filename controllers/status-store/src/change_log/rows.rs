@@ -13,6 +13,9 @@ use crate::{
     AddedDocuments, Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, Unwritten,
 };
 
+/// The reason of a change whose branch writer has stopped before it was pushed.
+pub const WRITER_STOPPED: &str = "WriterStopped";
+
 /// How many changes of a target are listed.
 const MAX_ROWS: usize = 200;
 /// How many older ones with a diff are listed besides, and for how long.
@@ -32,17 +35,37 @@ pub struct Row {
     pub proposal: Option<ProposedCommit>,
     /// Whether the object's applier has applied its commit, or a later one.
     pub is_deployed: bool,
+    /// What `spec.keepLive` knows about its fields in the cluster.
+    pub liveness: Option<Liveness>,
+}
+
+/// Whether an edit is still in the live object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Liveness {
+    /// No applier reverts it before this wall time, unless Git changes its fields.
+    KeptUntil(model::Millis),
+    /// A field has lost its edited value.
+    Reverted,
+}
+
+/// What the subscriber of the log gets.
+#[derive(Debug, Clone)]
+pub enum News {
+    /// A report of a branch writer.
+    Change(Box<Row>),
+    /// It concerns every commit of the branch, also those that have no row any more.
+    Proposal(GitBranchKey, ProposalEvent),
 }
 
 /// The writer and the id of its report, which sort rows by age.
-type RowKey = (u64, u64);
+pub type RowKey = (u64, u64);
 
 #[derive(Debug, Default)]
 pub(super) struct Rows {
     targets: BTreeMap<TargetKey, TargetRows>,
     by_size: BTreeSet<(usize, TargetKey)>,
     bytes: usize,
-    pub(super) subscriber: Option<mpsc::UnboundedSender<Row>>,
+    pub(super) subscriber: Option<mpsc::UnboundedSender<News>>,
     /// Gets the rows of edits, also when their pull request becomes known.
     pub(super) edit_subscriber: Option<mpsc::UnboundedSender<Row>>,
 }
@@ -96,6 +119,7 @@ impl Row {
             report,
             proposal: None,
             is_deployed: false,
+            liveness: None,
         })
     }
 
@@ -114,7 +138,7 @@ impl Row {
     }
 
     /// Identifies the row within the log.
-    pub fn key(&self) -> (u64, u64) {
+    pub fn key(&self) -> RowKey {
         (self.writer, self.report.id)
     }
 
@@ -155,7 +179,7 @@ impl Rows {
     }
 
     pub(super) fn record(&mut self, row: Row) {
-        publish(self.subscriber.as_ref(), &row);
+        self.publish(|| News::Change(Box::new(row.clone())));
         publish_edit(self.edit_subscriber.as_ref(), &row);
         self.edit(row.report.target.clone(), |rows| rows.record(row));
         self.keep_budget();
@@ -182,20 +206,31 @@ impl Rows {
         }
     }
 
+    pub(super) fn set_liveness(
+        &mut self,
+        target: &TargetKey,
+        key: RowKey,
+        liveness: Option<Liveness>,
+    ) {
+        let rows = self.targets.get_mut(target);
+        if let Some(row) =
+            rows.and_then(|rows| rows.pending.get_mut(&key).or(rows.ended.get_mut(&key)))
+        {
+            Arc::make_mut(row).liveness = liveness;
+        }
+    }
+
     pub(super) fn follow(&mut self, branch: &GitBranchKey, event: &ProposalEvent) {
+        self.publish(|| News::Proposal(branch.clone(), event.clone()));
         for row in self
             .targets
             .values_mut()
             .flat_map(|it| it.ended.values_mut())
         {
-            if let Some((before, commit)) = row.proposal.as_ref().zip(row.commit())
-                && before.branch.as_deref() == Some(branch)
-            {
-                let after = before.clone().after(event, commit);
+            if let Some((before, commit)) = row.proposal.as_ref().zip(row.commit()) {
+                let after = before.clone().after(branch, event, commit);
                 if after != *before {
-                    let has_new_state = after.state != before.state;
                     Arc::make_mut(row).proposal = Some(after);
-                    publish(self.subscriber.as_ref().filter(|_| has_new_state), row);
                     publish_edit(self.edit_subscriber.as_ref(), row);
                 }
             }
@@ -205,7 +240,7 @@ impl Rows {
     /// Ends the pending rows of a writer that has stopped.
     pub(super) fn interrupt(&mut self, writer: u64) {
         let cause = Arc::new(Cause {
-            reason: "WriterStopped".to_owned(),
+            reason: WRITER_STOPPED.to_owned(),
             message: "the branch writer stopped before it confirmed a push of this change".to_owned(),
             remedy: "check the GitBranch; once it is ready, the change is written from the journal or by a resync".to_owned(),
         });
@@ -219,7 +254,7 @@ impl Rows {
                 cause: Arc::clone(&cause),
                 commit: None,
             };
-            publish(self.subscriber.as_ref(), &row);
+            self.publish(|| News::Change(Box::new(row.clone())));
             self.edit(row.report.target.clone(), |rows| {
                 let key = row.key();
                 rows.record(row);
@@ -251,6 +286,12 @@ impl Rows {
             .collect()
     }
 
+    fn publish(&self, news: impl FnOnce() -> News) {
+        if let Some(subscriber) = &self.subscriber {
+            let _ended = subscriber.send(news());
+        }
+    }
+
     /// Evicts from the largest target, so that each keeps at least an equal share.
     fn keep_budget(&mut self) {
         while self.bytes > MAX_BYTES
@@ -275,19 +316,16 @@ impl Rows {
     }
 }
 
-fn publish(subscriber: Option<&mpsc::UnboundedSender<Row>>, row: &Row) {
-    if let Some(subscriber) = subscriber {
+fn publish_edit(subscriber: Option<&mpsc::UnboundedSender<Row>>, row: &Row) {
+    if let Some(subscriber) = subscriber.filter(|_| row.report.edit.is_some()) {
         let _ended = subscriber.send(row.clone());
     }
 }
 
-fn publish_edit(subscriber: Option<&mpsc::UnboundedSender<Row>>, row: &Row) {
-    publish(subscriber.filter(|_| row.report.edit.is_some()), row);
-}
-
 impl TargetRows {
-    fn record(&mut self, row: Row) {
+    fn record(&mut self, mut row: Row) {
         let (key, is_pending) = (row.key(), row.report.state == ChangeState::Pending);
+        row.liveness = self.pending.get(&key).and_then(|known| known.liveness);
         self.remove(key);
         if let Some(earlier) = self.find_interrupted(&row.report) {
             self.remove(earlier);

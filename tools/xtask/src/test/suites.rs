@@ -109,9 +109,10 @@ pub(super) static ALL: &[Suite] = &[
         Tests("e2e", "suite_company::beside_flux", &[]), Tests("e2e", "suite_company::beside_argocd", &[]),
         GITEA, Tests("e2e", "suite_company::with_pull_requests", &[]),
     ] },
-    Suite { name: "keep-live", about: "holds of Flux and Argo CD beside a colleague, a tenant, an outage and a dead operator", steps: &[
+    Suite { name: "keep-live", about: "fixes beside releases, rollbacks, reviews, an outage and a dead operator, with Flux and Argo CD", steps: &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
-        Tests("e2e", "keep_live::holds_of_flux", &[]), Tests("e2e", "keep_live::holds_of_argocd", &[]),
+        Tests("e2e", "keep_live::pushes_beside_flux", &[]), Tests("e2e", "keep_live::pushes_beside_argocd", &[]),
+        GITEA, Tests("e2e", "keep_live::reviews::reviews_beside_flux", &[]), Tests("e2e", "keep_live::reviews::reviews_beside_argocd", &[]),
     ] },
     Suite { name: "simulation", about: "more seeds of conflicts and waits in the simulated branch writer", steps: &[
         Tests("writer", "conflicts::random::more_seeds", &[("SIMULATION_SEEDS", Sizes(300, 4500)), ("SIMULATION_FIRST_SEED", Seed(1000))]),
@@ -207,7 +208,7 @@ pub(super) static BENCHMARKS: &[Suite] = &[
         Program("ip", "iproute2"), ARGO_CD,
         Benchmark("suite_argocd::alone::benchmark_"), Benchmark("suite_argocd::unclaimed::benchmark_"),
     ] },
-    Suite { name: "keep-live", about: "reverted fixes and the time to deploy, with and without spec.keepLive", steps: &[
+    Suite { name: "keep-live", about: "reverted fixes and the time of a release, with and without spec.keepLive", steps: &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
         Benchmark("keep_live::benchmark::benchmark_flux"), Benchmark("keep_live::benchmark::benchmark_argocd"),
     ] },

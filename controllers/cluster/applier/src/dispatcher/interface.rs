@@ -5,10 +5,11 @@ use std::sync::Arc;
 use applier_api::inputs::Inputs;
 use applier_api::inspection::Problem;
 use futures::future::BoxFuture;
-use model::{ClaimKey, Collection, GitBranchKey, KubeProviderKey, TargetKey};
+use model::{ClaimKey, Collection, GitBranchKey, KubeProviderKey, ResourceId, TargetKey};
 use status_store::Directory;
 use tokio::sync::watch;
 use writer::BranchHandle;
+use writer::effect::LiveReference;
 
 use crate::applied::Applied;
 
@@ -34,6 +35,8 @@ pub trait Host: Send + Sync {
     ) -> BoxFuture<'a, Option<Arc<writer::cycle::Inspection>>>;
     /// Queues a Kubernetes Event about its target, or else about the claim.
     fn emit(&self, claim: Option<&ClaimKey>, event: Event);
+    /// Queues a Warning about an edited object of the operator's own cluster.
+    fn warn_editor(&self, id: &ResourceId, live: &LiveReference, reason: &str, message: &str);
 }
 
 /// A Kubernetes Event.

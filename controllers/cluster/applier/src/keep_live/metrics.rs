@@ -9,14 +9,15 @@ const TARGET: [&str; 2] = ["gittarget_namespace", "gittarget_name"];
 const HOLDS: FamilySpec<2> = FamilySpec {
     name: "keep_live_holds",
     labels: TARGET,
-    meaning: "Appliers whose runs wait for the commit of an edit.",
-    act: "When it stays above 0: releases are delayed. The GitTarget's status.holds names each applier.",
+    meaning: "Appliers with objects whose edits are kept live.",
+    act: "When it stays above 0: an edit waits for its push, merge or fetch. The GitTarget's status.holds names each applier.",
 };
 
 const EVENTS: FamilySpec<3> = FamilySpec {
     name: "keep_live_events_total",
     labels: [TARGET[0], TARGET[1], "event"],
-    meaning: "The event is run_denied, hold_expired, fetched (an applier has got a commit) or request_failed.",
+    meaning: "The event is write_kept (also on a dry run), hold_expired, fetched (an applier has got a commit) or \
+              request_failed. run_denied is always 0.",
     act: "hold_expired grows: edits are reverted, because a push, merge or fetch takes longer than the timeout. \
           request_failed grows: read the GitTarget's Events.",
 };
@@ -24,15 +25,18 @@ const EVENTS: FamilySpec<3> = FamilySpec {
 /// A value of the label `event`.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Counted {
+    /// Never counted. The series is released.
     RunDenied,
+    WriteKept,
     HoldExpired,
     Fetched,
     RequestFailed,
 }
 
 impl Counted {
-    const ALL: [Self; 4] = [
+    const ALL: [Self; 5] = [
         Self::RunDenied,
+        Self::WriteKept,
         Self::HoldExpired,
         Self::Fetched,
         Self::RequestFailed,
@@ -41,6 +45,7 @@ impl Counted {
     fn as_str(self) -> &'static str {
         match self {
             Self::RunDenied => "run_denied",
+            Self::WriteKept => "write_kept",
             Self::HoldExpired => "hold_expired",
             Self::Fetched => "fetched",
             Self::RequestFailed => "request_failed",

@@ -1,29 +1,35 @@
-//! `spec.keepLive`: denies a run that would revert an edit on its way to Git, and requests the fetch after the push.
+//! `spec.keepLive`: keeps an edited field in an applier's writes until that has the commit, and requests the fetch.
 //!
-//! `holds` decides, and `permission` says which appliers it may hold. [`KeepLive`] shares them between the webhook, which
-//! needs its answer at once, and the reconciler. The [`Keeper`] feeds in the branch writers' reports, and sends the requests.
+//! `protections` decides, and `permission` says against which appliers. [`KeepLive`] shares them between the webhooks,
+//! which need their answers at once, and the reconciler. The [`Keeper`] feeds in the branch writers' reports, has
+//! `jobs` carry out the effects, and writes the [`Store`].
 
-mod holds;
+mod jobs;
 mod keeper;
 mod metrics;
 mod permission;
+mod protections;
+mod store;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 pub use applier_api::run::Run;
-use model::{ApplierOwner, TargetKey};
+use model::keep_live::Update;
+use model::{ApplierOwner, Millis, ResourceId, TargetKey};
+use serde_json::Value;
 use tokio::sync::{Notify, watch};
 use writer::Clock;
 
-use self::holds::Holds;
-pub use self::holds::{Hold, Review};
 pub use self::keeper::Keeper;
 use self::metrics::Counted;
 pub use self::metrics::Metrics;
 pub use self::permission::{Rights, RoleLookup, Settings};
+use self::protections::Protections;
+pub use self::protections::{Hold, Review};
+pub use self::store::Store;
 
-/// The holds of this process. Cheap to clone.
+/// The protections of this process. Cheap to clone.
 #[derive(Clone)]
 pub struct KeepLive(Arc<Shared>);
 
@@ -31,17 +37,18 @@ struct Shared {
     state: Mutex<State>,
     /// Wakes the keeper.
     changed: Notify,
-    needs_run_reviews: watch::Sender<bool>,
+    needs_webhook: watch::Sender<bool>,
     clock: Arc<dyn Clock>,
     metrics: Metrics,
 }
 
 #[derive(Default)]
 struct State {
-    holds: Holds,
+    protections: Protections,
     targets: BTreeMap<TargetKey, Target>,
     /// `None` until they are checked.
     rights: Option<Rights>,
+    store_error: Option<String>,
 }
 
 struct Target {
@@ -67,6 +74,15 @@ pub struct Report {
     /// The last fetch of each applier, if it was refused.
     pub refusals: Vec<(ApplierOwner, Refusal)>,
     pub rights: Option<Rights>,
+    /// Why a protection would not outlast this process.
+    pub store_error: Option<String>,
+}
+
+/// What an editor can be promised about an edit that needs a merge.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Proposal {
+    /// For how long it is kept live at least.
+    pub kept_for: Option<Millis>,
 }
 
 impl KeepLive {
@@ -74,7 +90,7 @@ impl KeepLive {
         Self(Arc::new(Shared {
             state: Mutex::default(),
             changed: Notify::new(),
-            needs_run_reviews: watch::Sender::new(false),
+            needs_webhook: watch::Sender::new(false),
             clock,
             metrics,
         }))
@@ -83,14 +99,14 @@ impl KeepLive {
     /// Adds or changes a target, and returns its state.
     pub fn configure(&self, key: &TargetKey, settings: Settings) -> Report {
         let mut state = self.state();
-        let timeout = if settings.takes_holds() {
+        let timeout = if settings.protects() {
             settings.timeout
         } else {
             0
         };
-        state.holds.configure(key, timeout);
+        state.protections.configure(key, timeout);
 
-        let rights = state.rights.clone();
+        let (rights, store_error) = (state.rights.clone(), state.store_error.clone());
         let target = state.targets.entry(key.clone()).or_insert_with(|| {
             self.0.metrics.add(key);
             Target {
@@ -108,88 +124,95 @@ impl KeepLive {
             holds: target.holds.clone(),
             refusals: Vec::from_iter(target.refusals.clone()),
             rights,
+            store_error,
         };
         self.publish(&state);
         report
     }
 
-    /// Ends the holds of a target, if it has `spec.keepLive`.
+    /// Ends the protections of a target that this process has configured.
     pub fn remove(&self, key: &TargetKey) {
         let mut state = self.state();
         if state.targets.remove(key).is_some() {
-            state.holds.remove(key);
+            state.protections.remove(key);
             self.0.metrics.forget(key);
             self.publish(&state);
         }
     }
 
-    /// Follows whether any target takes holds. Otherwise, no run has to wait for the webhook.
-    pub fn needs_run_reviews(&self) -> watch::Receiver<bool> {
-        self.0.needs_run_reviews.subscribe()
+    /// Follows whether any target protects its edits. Otherwise, no applier has to wait for a webhook.
+    pub fn needs_webhook(&self) -> watch::Receiver<bool> {
+        self.0.needs_webhook.subscribe()
     }
 
-    /// Returns whether a target takes holds.
-    pub fn takes_holds(&self, key: &TargetKey) -> bool {
-        let state = self.state();
-        state
-            .targets
-            .get(key)
-            .is_some_and(|target| target.settings.takes_holds())
+    /// Returns the protected objects. After a restart, they are known before their watches have started.
+    pub fn protected(&self) -> BTreeSet<ResourceId> {
+        self.state().protections.protected().cloned().collect()
     }
 
-    /// Records a hold. Returns the timeout if that is the time in which a pull request must be merged.
-    pub fn review_edit(&self, key: &TargetKey, review: Review) -> Option<model::Millis> {
-        let mut state = self.state();
+    /// Returns whether a target has `spec.keepLive`.
+    pub fn follows(&self, key: &TargetKey) -> bool {
+        self.state().targets.contains_key(key)
+    }
+
+    /// Records an edit. Returns what to tell its editor, if the target proposes it in a pull request.
+    pub fn review_edit(&self, key: &TargetKey, mut review: Review) -> Option<Proposal> {
+        let (mut state, now) = (self.state(), self.now());
         let settings = &state.targets.get(key)?.settings;
-        let is_foreign = review
-            .applier
-            .as_ref()
-            .is_some_and(|applier| !settings.covers(applier));
-        let merge_time = (settings.has_pull_requests && !is_foreign).then_some(settings.timeout);
+        let applier = review.applier.as_ref();
+        if !settings.is_local || applier.is_some_and(|applier| settings.is_foreign(applier)) {
+            return None;
+        }
+        let has_pull_requests = settings.has_pull_requests;
+        review.is_protected &= applier.is_none_or(|applier| state.may_protect(key, applier));
 
-        state.holds.note_review(self.0.clock.now(), key, review);
+        let until = state.protections.note_review(now, key, review);
         self.0.changed.notify_one();
-        merge_time
+        has_pull_requests.then_some(Proposal {
+            kept_for: until.map(|until| until.saturating_sub(now)),
+        })
     }
 
-    /// Returns the sentence with which a run is denied, if it is held. It stays the same, so that a retry changes no status.
-    pub fn review_run(&self, run: Run) -> Option<String> {
-        let mut state = self.state();
-        let State {
-            holds,
-            targets,
-            rights,
-        } = &mut *state;
-        let (owner, namespace) = (run.owner.clone(), run.applier.namespace.clone());
-        let may_hold = |key: &TargetKey| {
-            let is_permitted = |target: &Target| {
-                target.settings.grants(&namespace) && target.settings.covers(&owner)
-            };
-            rights
-                .as_ref()
-                .is_some_and(|rights| rights.suffice_for(&owner))
-                && targets.get(key).is_some_and(is_permitted)
-        };
-
-        let denial = holds.review_run(self.0.clock.now(), run, may_hold);
+    /// Records a run before its first write.
+    pub fn review_run(&self, run: Run) {
+        self.state().protections.note_start(self.now(), run);
         self.0.changed.notify_one();
-        let (target, hold) = denial?;
-        self.0.metrics.count(&target, Counted::RunDenied);
-        Some(format!(
-            "{}, because it would revert an edit of {} that is on its way to Git; until {} at the latest",
-            applier_api::run::DENIAL,
-            hold.object,
-            timestamp(hold.deadline?)
-        ))
+    }
+
+    /// Returns what to store instead of an applier's update, if it concerns a protected edit.
+    pub fn review_update(&self, id: &ResourceId, update: Update<'_>) -> Option<Value> {
+        let Update { live, written, .. } = update;
+        let kind = written["kind"].as_str()?;
+        // An editor can change the mark of the live object, and Argo CD does not always repeat it.
+        let mark = [written, live]
+            .iter()
+            .find_map(|object| ApplierOwner::of(object["metadata"].as_object()?, id, kind))?;
+
+        let mut state = self.state();
+        let refusing = state
+            .targets
+            .keys()
+            .filter(|key| !state.may_protect(key, &mark));
+        let refusing = BTreeSet::from_iter(refusing.cloned());
+        let may_protect = |key: &TargetKey| !refusing.contains(key);
+        let (object, keepers) =
+            state
+                .protections
+                .keep(self.now(), (id, &mark), update, may_protect)?;
+
+        for key in keepers.iter().filter(|key| state.targets.contains_key(key)) {
+            self.0.metrics.count(key, Counted::WriteKept);
+        }
+        self.0.changed.notify_one();
+        Some(object)
     }
 
     fn publish(&self, state: &State) {
-        let is_needed = state
-            .targets
-            .values()
-            .any(|target| target.settings.takes_holds());
+        let mut targets = state.targets.values();
+        let is_needed = targets.any(|target| target.settings.protects())
+            || state.protections.protected().next().is_some();
         self.0
-            .needs_run_reviews
+            .needs_webhook
             .send_if_modified(|needs| std::mem::replace(needs, is_needed) != is_needed);
         self.0.changed.notify_one();
     }
@@ -197,9 +220,23 @@ impl KeepLive {
     fn state(&self) -> MutexGuard<'_, State> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+
+    fn now(&self) -> Millis {
+        self.0.clock.now().wall
+    }
 }
 
-fn timestamp(wall: model::Millis) -> jiff::Timestamp {
-    let seconds = i64::try_from(wall / 1000).unwrap_or(i64::MAX);
-    jiff::Timestamp::from_second(seconds).unwrap_or(jiff::Timestamp::MAX)
+impl State {
+    /// A protection needs the grant for its applier, and the rights to end it. Those are assumed until they are checked.
+    fn may_protect(&self, key: &TargetKey, applier: &ApplierOwner) -> bool {
+        let is_granted = |target: &Target| {
+            target.settings.may_grant(applier)
+                && !matches!(target.refusals.get(applier), Some(Refusal::NotGranted(_)))
+        };
+        self.targets.get(key).is_some_and(is_granted)
+            && self
+                .rights
+                .as_ref()
+                .is_none_or(|it| it.suffice_for(applier))
+    }
 }

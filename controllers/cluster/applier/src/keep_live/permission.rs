@@ -1,4 +1,4 @@
-//! Which appliers a target may hold: its settings and grants, and the operator's own rights.
+//! Against which appliers a target may protect its edits: its settings and grants, and the operator's own rights.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use applier_api::client::{
     APPLICATION, Api, ApiError, GIT_REPOSITORY, HELM_RELEASE, KUSTOMIZATION, Resource,
 };
-use model::{ApplierOwner, ApplierRole, Millis, Namespace, RepositoryId};
+use model::{ApplierOwner, ApplierRole, KubeProviderKey, Millis, Namespace, RepositoryId};
 use policy::NamespaceUnion;
 
 /// Returns the last known role of an applier for a target.
@@ -22,7 +22,8 @@ pub struct Settings {
     /// The namespaces that `allowedApplierClaims` grants.
     pub namespaces: NamespaceUnion,
     pub repository: RepositoryId,
-    /// The client of the appliers' cluster.
+    /// The appliers' cluster, unless it is the operator's own, and its client.
+    pub cluster: Option<KubeProviderKey>,
     pub client: Option<kube::Client>,
     pub role: RoleLookup,
 }
@@ -32,7 +33,7 @@ pub struct Settings {
 pub struct Rights(BTreeSet<Resource>);
 
 impl Settings {
-    pub(super) fn takes_holds(&self) -> bool {
+    pub(super) fn protects(&self) -> bool {
         self.timeout > 0 && self.is_local
     }
 
@@ -40,23 +41,19 @@ impl Settings {
         Namespace::new(namespace).is_ok_and(|namespace| self.namespaces.allows(&namespace))
     }
 
-    /// Returns whether an applier may be held, as far as its mark shows. That of an Application may lack the namespace.
-    pub(super) fn may_hold(&self, applier: &ApplierOwner) -> bool {
-        let is_granted = match applier {
+    /// Returns whether an applier is granted, as far as its mark shows. That of an Application may lack the namespace.
+    pub(super) fn may_grant(&self, applier: &ApplierOwner) -> bool {
+        match applier {
             ApplierOwner::Flux { namespace, .. } | ApplierOwner::HelmRelease { namespace, .. } => {
                 self.grants(namespace)
             }
             ApplierOwner::ArgoCd { .. } | ApplierOwner::Manager { .. } => true,
-        };
-        is_granted && self.covers(applier)
+        }
     }
 
-    /// Returns whether an applier deploys from the target's folder. A HelmRelease is looked up only with an edit.
-    pub(super) fn covers(&self, applier: &ApplierOwner) -> bool {
-        match (self.role)(applier) {
-            Some(role) => role == ApplierRole::Own,
-            None => matches!(applier, ApplierOwner::HelmRelease { .. }),
-        }
+    /// Returns whether an applier is known not to deploy from the target's folder.
+    pub(super) fn is_foreign(&self, applier: &ApplierOwner) -> bool {
+        (self.role)(applier).is_some_and(|role| role != ApplierRole::Own)
     }
 }
 
@@ -71,7 +68,7 @@ impl Rights {
         Ok(rights)
     }
 
-    /// Returns whether a hold of this applier could be ended, by a request to fetch and one to run.
+    /// Returns whether this applier can be asked to fetch and to run.
     pub fn suffice_for(&self, applier: &ApplierOwner) -> bool {
         let needed: &[Resource] = match applier {
             ApplierOwner::Flux { .. } => &[GIT_REPOSITORY, KUSTOMIZATION],

@@ -47,13 +47,31 @@ pub struct Coverage {
     pub rules: Option<BTreeMap<Watched, Rule>>,
     /// What the keeper has dealt with, successfully or not. Other watches wait.
     pub handled: BTreeSet<Watched>,
-    /// Whether the last successful probe found the entries for the runs of appliers in effect.
-    pub reviews_runs: bool,
+    /// Whether the last successful probe found the entries for `spec.keepLive` in effect.
+    pub protects: bool,
+    /// Why the mutating webhook cannot be filled.
+    pub protection_error: Option<String>,
     /// The system namespaces that the cluster's provider has taken out of the webhook.
     pub excluded: BTreeSet<String>,
 }
 
 impl Coverage {
+    /// Returns whether edits are both reviewed and kept in the writes of appliers.
+    pub fn protection_status(&self) -> WebhookStatus {
+        match (&self.status, &self.protection_error) {
+            (WebhookStatus::Received, Some(cause)) => WebhookStatus::NotRegistered(cause.clone()),
+            (WebhookStatus::Received, None) if !self.protects => WebhookStatus::Pending,
+            (status, _) => status.clone(),
+        }
+    }
+
+    /// Returns the path of the replica count of a type, if it has `scale`.
+    pub fn replicas_path(&self, type_id: &TypeId, version: &str) -> Option<&str> {
+        let mut rules = self.rules.iter().flatten();
+        let (_, rule) = rules.find(|(it, _)| it.type_id == *type_id && it.version == version)?;
+        rule.replicas_path.as_deref()
+    }
+
     pub(super) fn rule(&self, watched: &Watched) -> Option<&Rule> {
         let is_excluded =
             matches!(&watched.scope, Scope::Namespace(name) if self.excludes(name.as_str()));
@@ -61,7 +79,7 @@ impl Coverage {
     }
 
     /// Returns whether no write in a namespace is reviewed.
-    pub(super) fn excludes(&self, namespace: &str) -> bool {
+    pub fn excludes(&self, namespace: &str) -> bool {
         UNCOVERED_NAMESPACES.contains(&namespace) || self.excluded.contains(namespace)
     }
 

@@ -424,9 +424,7 @@ impl BranchState {
                 self.take_recovered(now, &key);
             }
             BranchMessage::DrainTarget(key) => self.targets.drain(&key),
-            BranchMessage::CloseWindows(key, objects) => {
-                self.close_windows_with(now, &key, &objects);
-            }
+            BranchMessage::MarkLate(key, object) => self.mark_late_in_windows(&key, &object),
             BranchMessage::WithdrawTarget(key) => {
                 self.targets.drain(&key);
                 self.end_coordination(now, &key);

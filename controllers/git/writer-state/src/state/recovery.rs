@@ -128,7 +128,7 @@ impl Recovery {
             | BranchMessage::Observed(..)
             | BranchMessage::ConfigureTarget(_)
             | BranchMessage::DrainTarget(_)
-            | BranchMessage::CloseWindows(..)
+            | BranchMessage::MarkLate(..)
             | BranchMessage::WithdrawTarget(_)
             | BranchMessage::EvictTarget(_)
             | BranchMessage::EvictRecovered { .. }

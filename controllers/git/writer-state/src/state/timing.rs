@@ -90,7 +90,7 @@ impl Draft {
     }
 }
 
-fn mark_late(change: &mut Change) {
+pub(super) fn mark_late(change: &mut Change) {
     if !change.timing().is_late() {
         change.timing_mut().delay = Delay::Late;
     }

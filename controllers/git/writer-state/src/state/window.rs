@@ -391,16 +391,13 @@ impl BranchState {
         self.close_windows_if(now, |window| window.contains(delivery));
     }
 
-    /// Closes the target's windows that contain one of the objects.
-    pub(super) fn close_windows_with(
-        &mut self,
-        now: Now,
-        target: &TargetKey,
-        objects: &[ResourceId],
-    ) {
-        self.close_windows_if(now, |window| {
-            window.is_for(target) && objects.iter().any(|id| window.positions.contains_key(id))
-        });
+    /// Makes the changes of an object late that the target's windows contain.
+    pub(super) fn mark_late_in_windows(&mut self, target: &TargetKey, object: &ResourceId) {
+        for window in self.windows.iter_mut().filter(|it| it.is_for(target)) {
+            if let Some(position) = window.positions.get(object) {
+                super::timing::mark_late(&mut window.entries[*position].change);
+            }
+        }
     }
 
     /// Takes a write of the applier that has reverted an edit. Its author's own window stays open for a save, until the

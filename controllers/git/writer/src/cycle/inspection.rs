@@ -43,6 +43,8 @@ pub struct Inspection {
     found_folders: Mutex<BTreeMap<TargetKey, FolderPath>>,
     base: Mutex<Option<Arc<Base>>>,
     default_branch: Mutex<Option<BranchName>>,
+    /// The last advertised tip of the branch that pull requests are merged into.
+    parent_tip: Mutex<Option<CommitId>>,
     /// How often the remote's branches were listed, and the last list.
     branches: Mutex<(u64, Vec<BranchName>)>,
     explanations: Mutex<BTreeMap<TargetKey, Arc<Explanations>>>,
@@ -67,6 +69,12 @@ impl Base {
     /// Returns the entries of another commit, if the store has it.
     pub fn files_at(&self, commit: &CommitId) -> Option<Files> {
         Some(lock(&self.reader).snapshot_of(commit).ok()?.files)
+    }
+
+    /// Returns a commit's first parent, that one's first parent, and so on, as far as the store knows them.
+    pub fn ancestors(&self, commit: &CommitId) -> impl Iterator<Item = CommitId> {
+        let parent = |commit: &CommitId| lock(&self.reader).parent_of(commit);
+        std::iter::successors(parent(commit), parent)
     }
 
     /// Returns the entries of the commit.
@@ -107,6 +115,15 @@ impl Inspection {
     /// Returns the branch that the remote's `HEAD` last named.
     pub fn default_branch(&self) -> Option<BranchName> {
         lock(&self.default_branch).clone()
+    }
+
+    /// Returns the last known tip of the branch that pull requests are merged into.
+    pub fn parent_tip(&self) -> Option<CommitId> {
+        lock(&self.parent_tip).clone()
+    }
+
+    pub(super) fn set_parent_tip(&self, tip: Option<CommitId>) {
+        *lock(&self.parent_tip) = tip;
     }
 
     /// Returns how often the remote's branches were listed, and whether the last list has this name.

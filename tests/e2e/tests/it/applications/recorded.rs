@@ -220,10 +220,10 @@ fn only_a_flag_changes_keep_live_of_an_existing_target(company: &Company) -> Res
         "kubectl get gittarget {TARGET} -n {OPERATOR_NAMESPACE} -o jsonpath={{.spec.keepLive.timeout}}"
     );
     for (flag, expected) in [
-        ("", "2m"),
+        ("", "1h"),
         ("--no-keep-live", ""),
         ("", ""),
-        ("--keep-live", "2m"),
+        ("--keep-live", "1h"),
     ] {
         let said = company.init(flag)?;
         ensure!(company.run(&timeout)? == expected, "{flag}: {said}");

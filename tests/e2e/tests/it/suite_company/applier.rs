@@ -15,7 +15,7 @@ use super::site::Site;
 const REQUESTED_AT: &str = "reconcile.fluxcd.io/requestedAt";
 const REFRESH: &str = "argocd.argoproj.io/refresh";
 /// Longer than Argo CD's longest delay of a self-heal.
-const APPLY_TIMEOUT: Duration = Duration::from_mins(6);
+pub(super) const APPLY_TIMEOUT: Duration = Duration::from_mins(6);
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Applier {

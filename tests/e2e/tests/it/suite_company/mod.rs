@@ -2,7 +2,7 @@
 //!
 //! Start with the table in `actions`. `site` deploys `examples/company` with one application for each action, and `round`
 //! plays them. `oracle` answers the questions from `cluster`, `render`, `applier` and `reports`. `score` compares the
-//! answers with the expected failures. `review` adds a protected branch, and `keep_live` tries the faults of a hold on the same site.
+//! answers with the expected failures. `review` adds a protected branch, and `keep_live` tries `spec.keepLive` on the same site.
 
 mod action;
 mod actions;

@@ -12,11 +12,13 @@ use testkit::wait;
 use super::cluster::text;
 use crate::applications::company::Remote;
 
-/// How often the reviewer looks for pull requests. She is faster than a hold's deadline.
+/// How often the reviewer looks for pull requests.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Runs a test on a repository whose `main` takes no push of the operator.
-pub(super) fn with_a_reviewer(test: impl FnOnce(Remote) -> Result<()> + Send) -> Result<()> {
+pub(super) fn on_a_protected_branch(
+    test: impl FnOnce(Remote, &dyn Host) -> Result<()>,
+) -> Result<()> {
     let gitea = Gitea::start()?;
     let host = gitea.host(REPOSITORY, &[("README.md", "# Platform\n")])?;
     wait::until_ok("Gitea to notice the first commit", wait::GENEROUS, || {
@@ -31,16 +33,22 @@ pub(super) fn with_a_reviewer(test: impl FnOnce(Remote) -> Result<()> + Send) ->
         token: text(&bot["password"]),
         colleague: (owner.name().to_owned(), owner.password().to_owned()),
     };
+    test(remote, host.as_ref())
+}
 
-    thread::scope(|scope| {
-        let running = scope.spawn(|| test(remote));
-        let mut merged = 0;
-        while !running.is_finished() {
-            merged += merge_all(host.as_ref()).context("the reviewer cannot merge")?;
-            thread::sleep(REVIEW_INTERVAL);
-        }
-        eprintln!("{merged} pull request(s) were merged");
-        running.join().map_err(|_| anyhow!("the test panicked"))?
+/// The same, while somebody merges each pull request.
+pub(super) fn with_a_reviewer(test: impl FnOnce(Remote) -> Result<()> + Send) -> Result<()> {
+    on_a_protected_branch(|remote, host| {
+        thread::scope(|scope| {
+            let running = scope.spawn(|| test(remote));
+            let mut merged = 0;
+            while !running.is_finished() {
+                merged += merge_all(host).context("the reviewer cannot merge")?;
+                thread::sleep(REVIEW_INTERVAL);
+            }
+            eprintln!("{merged} pull request(s) were merged");
+            running.join().map_err(|_| anyhow!("the test panicked"))?
+        })
     })
 }
 

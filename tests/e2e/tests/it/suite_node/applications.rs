@@ -1,28 +1,40 @@
-//! `init --apply`, a hold and `status`, with two replicas and the RBAC and grants of a default installation.
+//! `init --apply`, a protected edit and `status`, with two replicas and the RBAC and grants of a default installation.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
 
 use anyhow::{Result, ensure};
 use e2e::env::{GIT_PASSWORD, GIT_USER};
 use testkit::wait;
 
 use super::site::{CA_BUNDLE, RELEASE, Site};
-use super::{guides, on_a_node, step};
+use super::{guides, on_a_node, pods, step};
 use crate::applications::recorded;
 
 const REPOSITORY: &str = "acme/company";
 
-/// Starts a run as Flux would, for the edited application and for another.
-fn check_hold(site: &Site) -> Result<()> {
-    let start = |name: &str| {
-        site.kubectl(&format!(
-            r#"patch kustomization {name} -n flux-system --subresource=status --type=merge -p {{"status":{{"conditions":[{{"type":"Reconciling","reason":"Progressing"}}]}}}}"#
-        ))
-    };
-    let denial = format!("{:?}", start("app-1"));
-    ensure!(
-        denial.contains("GitOps Reverser holds this run"),
-        "{denial}"
-    );
-    start("app-2").map(drop)
+/// Writes the color of Git as Flux would, and returns what is stored.
+fn apply(site: &Site, name: &str) -> Result<String> {
+    site.kubectl(&format!(
+        r#"patch configmap {name} -n shop -p {{"data":{{"color":"blue"}}}} --field-manager=kustomize-controller --as=system:serviceaccount:flux-system:kustomize-controller -o jsonpath={{.data.color}}"#
+    ))
+}
+
+/// An applier writes without a pause while the leader's Pod is replaced.
+fn check_handover(site: &Site) -> Result<()> {
+    let leader = pods::settled_leader(site)?;
+    let is_done = AtomicBool::new(false);
+    thread::scope(|scope| {
+        let handover = scope.spawn(|| {
+            let _done = wait::SetOnDrop(&is_done);
+            site.kubectl(&format!("delete pod {leader} -n {RELEASE}"))?;
+            pods::settled_leader(site)
+        });
+        while !is_done.load(Ordering::Relaxed) {
+            ensure!(apply(site, "app-1")? == "red", "the edit is reverted");
+        }
+        handover.join().unwrap().map(drop)
+    })
 }
 
 #[test]
@@ -45,7 +57,7 @@ fn one_command_covers_every_application() -> Result<()> {
             site.kubectl(&format!("wait kubeprovider/local -n {RELEASE} --for=condition=AdmissionReviewsReceived --timeout=5m"))?;
             site.terminal.run(&format!("git config --global user.name Colleague; git config --global user.email colleague@example.com; git clone --quiet {url} repository"))?;
             recorded::deploy(&site.terminal, &url, 30)?;
-            site.kubectl(r#"patch crd kustomizations.kustomize.toolkit.fluxcd.io --type=json -p [{"op":"add","path":"/spec/versions/0/subresources","value":{"status":{}}}]"#)
+            site.kubectl("create clusterrolebinding flux --clusterrole=edit --serviceaccount=flux-system:kustomize-controller")
         })?;
 
         let program = e2e::operator::program()?;
@@ -58,7 +70,7 @@ fn one_command_covers_every_application() -> Result<()> {
         step("init", || run("init --apply --yes"))?;
 
         site.kubectl(r#"patch configmap app-1 -n shop -p {"data":{"color":"red"}}"#)?;
-        step("hold", || check_hold(site))?;
+        ensure!(apply(site, "app-1")? == "red", "the edit is reverted");
         wait::until_ok("the commit", wait::GENEROUS, || {
             let log = repository.git(&[
                 "log",
@@ -80,10 +92,14 @@ fn one_command_covers_every_application() -> Result<()> {
             );
             Ok(())
         })?;
+        step("handover", || check_handover(site))?;
+
         // The root deploys only appliers, whose edits need a flag.
-        let status = run("status --all")?;
-        ensure!(status.matches("  covered\n").count() == 30, "{status}");
-        ensure!(status.contains("init --apply --appliers"), "{status}");
-        Ok(())
+        wait::until_ok("the new leader's status", wait::GENEROUS, || {
+            let status = run("status --all")?;
+            ensure!(status.matches("  covered\n").count() == 30, "{status}");
+            ensure!(status.contains("init --apply --appliers"), "{status}");
+            Ok(())
+        })
     })
 }

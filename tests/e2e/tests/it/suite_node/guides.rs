@@ -15,8 +15,7 @@ use crate::tutorial;
 const README: &str = include_str!("../../../../../README.md");
 const UPGRADING: &str = include_str!("../../../../../docs/operations/upgrading.md");
 
-pub(super) const ADMISSION_KINDS: &str =
-    "validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings";
+pub(super) const ADMISSION_KINDS: &str = "mutatingwebhookconfigurations,validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings";
 const ADMIN: &str = "kubernetes-super-admin";
 
 /// Returns the `helm install` command of a page, on one line.

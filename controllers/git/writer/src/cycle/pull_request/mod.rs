@@ -103,6 +103,7 @@ impl Cycle<'_> {
             .as_ref()
             .and_then(|name| advertisement.branch(name).cloned());
         self.outcome.parent.clone_from(&tip);
+        git.inspection.set_parent_tip(tip.clone());
         git.branch_cache.parent = name.zip(tip);
     }
 

@@ -1,12 +1,11 @@
-//! Fifty fixes with `spec.keepLive`, and fifty without it but with a fetch at each push, as a Git webhook would cause.
+//! Fifty fixes beside releases, and a run of 500 objects, with and without `spec.keepLive`.
 #![allow(clippy::print_stdout, reason = "the benchmark prints its figures")]
 
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use serde_json::json;
 use testkit::appliers::ArgoCd;
-use testkit::wait;
 
 use super::steps::application;
 use crate::suite_company::action::Action;
@@ -14,85 +13,110 @@ use crate::suite_company::action::Application::Mail;
 use crate::suite_company::applier::Applier;
 use crate::suite_company::site::Site;
 
-static APPLICATIONS: [Action; 5] = [
+static APPLICATIONS: [Action; 6] = [
     application("one", Mail),
     application("two", Mail),
     application("three", Mail),
     application("four", Mail),
     application("five", Mail),
+    application("large", Mail),
 ];
 const ROUNDS: u32 = 10;
+const OBJECTS: u32 = 500;
+const RUNS: usize = 3;
 
-/// Returns the reverted fixes, and the median seconds from a push until all five applications have applied it.
-fn measure(site: &Site, keeps_live: bool) -> Result<(usize, f64)> {
+struct Measured {
+    reverted: usize,
+    /// The median seconds from the fetch of a release until it is live, beside five unpushed fixes.
+    release: f64,
+    /// The same for a release of one object, and of all, in the large application.
+    runs: [f64; 2],
+}
+
+fn median(mut seconds: Vec<f64>) -> f64 {
+    seconds.sort_by(f64::total_cmp);
+    seconds[seconds.len() / 2]
+}
+
+fn measure(site: &Site, first_count: u32) -> Result<Measured> {
+    let fixed = Vec::from_iter(&APPLICATIONS[..5]);
     let (mut reverted, mut seconds) = (0, Vec::new());
-    for count in (2..2 + ROUNDS).map(|round| round + if keeps_live { 0 } else { ROUNDS }) {
-        let (since, before) = (site.cluster.version()?, site.tip()?);
-        let scale = |action: &Action| {
-            format!(
-                "kubectl scale deploy/web -n {} --replicas={count}\n",
-                action.name
-            )
-        };
-        site.company
-            .run(&String::from_iter(APPLICATIONS.iter().map(scale)))?;
-        // Flux gets the run that a colleague's commit, or our previous one, would cause.
-        site.end_intervals(&site.actions)?;
+    for count in first_count..first_count + ROUNDS {
+        let (since, release) = (site.cluster.version()?, format!("release-{count}"));
+        site.push_release(fixed[0], &release)?;
+        site.scale_all(&fixed, count)?;
 
-        wait::until("the push", wait::GENEROUS, || {
-            site.tip().ok().filter(|tip| *tip != before)
-        })?;
-        let pushed = Instant::now();
-        if !keeps_live {
-            site.poll()?;
-        }
-        wait::until_ok("the deployment", wait::GENEROUS, || {
-            let mut failing = site.failing_appliers()?;
-            failing.retain(|name, _| APPLICATIONS.iter().any(|action| action.name == name));
-            ensure!(failing.is_empty(), "{failing:?}");
-            Ok(())
-        })?;
-        seconds.push(pushed.elapsed().as_secs_f64());
+        let fetched = Instant::now();
+        site.poll()?;
+        site.wait_for_release(fixed[0], &release)?;
+        seconds.push(fetched.elapsed().as_secs_f64());
 
-        for action in &APPLICATIONS {
+        site.wait_for_pushes()?;
+        site.deploy(&[])?;
+        for action in &fixed {
             reverted += usize::from(site.was_reverted(action, count, since)?);
         }
     }
-    seconds.sort_by(f64::total_cmp);
-    Ok((reverted, seconds[seconds.len() / 2]))
+    Ok(Measured {
+        reverted,
+        release: median(seconds),
+        runs: [time_runs(site, 1)?, time_runs(site, OBJECTS)?],
+    })
 }
 
-/// Returns the mean milliseconds for which the API server has waited for the review of a run.
-fn review_time(site: &Site) -> Result<f64> {
-    let metrics = site.company.env.admin.get_raw("/metrics")?;
-    let total = |suffix: &str| {
-        let family = format!("apiserver_admission_webhook_admission_duration_seconds_{suffix}");
-        let series = metrics
-            .lines()
-            .filter(|line| line.starts_with(&family) && line.contains("keep-live-"));
-        series
-            .filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok())
-            .sum::<f64>()
-    };
-    Ok(1000.0 * total("sum") / total("count"))
+/// Returns the median seconds until a release that changes so many objects is deployed.
+fn time_runs(site: &Site, changed: u32) -> Result<f64> {
+    let mut seconds = Vec::new();
+    for _ in 0..RUNS {
+        site.company.push(&format!(
+            r#"sed -i "1,{}s/^data: .*/data: {{v: at-$(date +%s%N)}}/" apps/large/production/many.yaml"#,
+            changed * 5
+        ))?;
+        let fetched = Instant::now();
+        site.deploy(&[])?;
+        seconds.push(fetched.elapsed().as_secs_f64());
+    }
+    Ok(median(seconds))
 }
 
 fn compare(applier: Applier) -> Result<()> {
     let site = Site::start(applier, APPLICATIONS.iter().collect())?;
-    site.configure("2m", "5s")?;
-    let (reverted, seconds) = site.company.explain(measure(&site, true))?;
-    let review = review_time(&site)?;
-    site.patch_target(&json!({"keepLive": null}))?;
-    let (reverted_without, seconds_without) = site.company.explain(measure(&site, false))?;
+    site.company.push(&format!(
+        r"cd apps/large/production; sed -i 's/^resources:/&\n  - many.yaml/' kustomization.yaml
+        printf -- '---\napiVersion: v1\nkind: ConfigMap\nmetadata: {{name: many-%s}}\ndata: {{v: one}}\n' $(seq {OBJECTS}) > many.yaml; cd -"
+    ))?;
+    site.deploy(&[])?;
 
+    site.configure("1h", "5s")?;
+    let with = site.company.explain(measure(&site, 2))?;
+    site.patch_target(&json!({"keepLive": null}), true)?;
+    let entries = "kubectl get mutatingwebhookconfigurations -o jsonpath={..webhooks}";
+    site.company.wait_for(entries, "")?;
+    let without = site.company.explain(measure(&site, 2 + ROUNDS))?;
+
+    let print = |what: &str, with: f64, without: f64, aim: &str| {
+        let ratio = with / without;
+        println!(
+            "{applier}: {what}: {with:.1} s with keepLive, {ratio:.2} times the {without:.1} s without (aim {aim})"
+        );
+    };
     println!(
-        "{applier}: reverted fixes of 50: {reverted} with keepLive (aim 0), {reverted_without} without"
+        "{applier}: reverted fixes of 50: {} with keepLive (aim 0), {} without",
+        with.reverted, without.reverted
     );
-    println!(
-        "{applier}: push to deployed: {seconds:.1} s (aim 5), {:.2} times the {seconds_without:.1} s with a Git webhook",
-        seconds / seconds_without
+    print("a release beside fixes", with.release, without.release, "1");
+    print(
+        "a run that changes 1 of 500 objects",
+        with.runs[0],
+        without.runs[0],
+        "1.1",
     );
-    println!("{applier}: the webhook adds {review:.1} ms to a run");
+    print(
+        "a run that changes all 500",
+        with.runs[1],
+        without.runs[1],
+        "1.1",
+    );
     Ok(())
 }
 

@@ -1,8 +1,11 @@
-//! `spec.keepLive` after `init --apply`: a fix stays live, and no fault or editor stops a release.
+//! `spec.keepLive` after `init --apply`: a fix stays live, no release waits, and Git always wins.
 //!
-//! No poll ends by itself here, so whatever is deployed without [`Site::poll`] was requested by the operator.
+//! No poll ends by itself here, so whatever is deployed without [`Site::poll`] was requested by the operator. This file
+//! has the fixes and the faults, [`rollbacks`] what Git takes back, and [`reviews`] a protected branch.
 
 mod benchmark;
+mod reviews;
+mod rollbacks;
 mod steps;
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,16 +22,17 @@ use super::action::Application::{Cache, Mail, Search};
 use super::applier::Applier;
 use super::site::Site;
 
-/// After a deadline an applier is not held for a while, so each fault has its own.
 static APPLICATIONS: [Action; 7] = [
     application("plain", Mail),
     application("values-file", Cache),
     application("inline", Search),
-    application("tenant", Mail),
+    application("no-drift", Search),
     application("busy", Mail),
     application("dependant", Mail),
     application("outage", Mail),
 ];
+/// One of each way from a commit to an object.
+const ROUTES: [&str; 4] = ["plain", "values-file", "inline", "no-drift"];
 
 fn named(name: &str) -> &'static Action {
     APPLICATIONS
@@ -37,71 +41,69 @@ fn named(name: &str) -> &'static Action {
         .unwrap()
 }
 
-fn fixes_stay_live_while_a_colleague_pushes(site: &Site) -> Result<()> {
-    let [plain, values_file, inline] = ["plain", "values-file", "inline"].map(named);
+/// A parent waits for its release, a ConfigMap without a hash starts no upgrade, and one release corrects no drift.
+fn vary_the_releases(site: &Site) -> Result<()> {
     if site.applier == Applier::Flux {
-        // The parent waits for the release that is held, and a ConfigMap without a hash starts no upgrade.
         site.company.push(
             "printf '  healthChecks: [{apiVersion: helm.toolkit.fluxcd.io/v2, kind: HelmRelease, name: inline, namespace: inline}]\n' >> flux/inline.yaml
-            echo 'generatorOptions: {disableNameSuffixHash: true}' >> apps/values-file/production/kustomization.yaml",
+            echo 'generatorOptions: {disableNameSuffixHash: true}' >> apps/values-file/production/kustomization.yaml
+            sed -i 's/mode: enabled/mode: disabled/' apps/no-drift/production/release.yaml",
         )?;
         site.deploy(&[])?;
     }
+    Ok(())
+}
+
+fn fixes_stay_live_and_releases_deploy_before_their_commits(site: &Site) -> Result<()> {
+    let (routes, plain) = (ROUTES.map(named), named("plain"));
     site.configure("10m", "10m")?;
 
     let since = site.cluster.version()?;
-    let fixes = [(plain, 3), (values_file, 4), (inline, 5)];
-    for (action, count) in fixes {
-        site.scale(action, count)?;
+    for action in routes {
+        site.scale(action, 3)?;
     }
-    site.end_intervals(&[plain, values_file, inline])?;
-    site.wait_until_denied(&[plain, values_file, inline])?;
+    let variables = "kubectl set env deploy/web LOG_LEVEL- TRACE=on";
+    site.run(plain, Some(&plain.editor()), variables)?;
+    site.release_images(&routes, "1.2")?;
+    site.wait_until_kept(&routes)?;
+    site.sync_by_hand(plain)?;
+
     let status = site.company.run("kubectl reverser status")?;
     ensure!(
-        status.matches("\nHeld: ").count() == 3 && !status.contains("fails"),
+        status.matches("\nKept live: ").count() == routes.len() && !status.contains("fails"),
         "{status}"
     );
-    ensure!(site.metric("keep_live_holds", &[])? == 3.0);
+    site.wait_to_tell(plain, "kept live until 2")?;
+    ensure!(site.metric("keep_live_holds", &[])? == 4.0);
+    ensure!(site.metric("keep_live_events_total", &["write_kept"])? >= 4.0);
+    ensure!(site.company.our_commits()? == 0, "the fixes are committed");
 
-    site.release(plain, "during-the-hold")?;
-    site.close_windows(&[plain, values_file, inline])?;
-    site.wait_for_release(plain, "during-the-hold")?;
+    site.close_windows(&routes)?;
+    site.poll()?;
     site.wait_for_no_holds()?;
     // Drift correction finds nothing to undo.
-    site.deploy(&[plain, values_file, inline])?;
+    site.deploy(&routes)?;
     let failing = site.failing_appliers()?;
     ensure!(failing.is_empty(), "{failing:?}");
 
-    for (action, count) in fixes {
+    for action in routes {
         ensure!(
-            !site.was_reverted(action, count, since)?,
+            !site.was_reverted(action, 3, since)?,
             "the fix of {} was reverted",
             action.name
         );
     }
-    ensure!(site.metric("keep_live_events_total", &["hold_expired"])? == 0.0);
-    Ok(())
-}
-
-fn a_tenant_holds_only_her_own_applier(site: &Site) -> Result<()> {
-    let [plain, tenant] = ["plain", "tenant"].map(named);
-    site.configure("10m", "10m")?;
-    let forge = match site.applier {
-        Applier::Flux => {
-            "kubectl label --overwrite configmap/flags kustomize.toolkit.fluxcd.io/name=plain"
-        }
-        Applier::ArgoCd => {
-            "kubectl annotate --overwrite configmap/flags argocd.argoproj.io/tracking-id=plain:/ConfigMap:tenant/flags"
-        }
-    };
-    let script =
-        format!(r#"{forge}; kubectl patch configmap/flags -p '{{"data":{{"digest":"forged"}}}}'"#);
-    site.run(tenant, Some(&tenant.editor()), &script)?;
-
-    site.release(plain, "beside-a-forged-mark")?;
-    site.wait_for_release(plain, "beside-a-forged-mark")?;
-    site.close_windows(&[tenant])?;
-    site.wait_for_no_holds()
+    let history = site.cluster.history()?;
+    let own = history.iter().filter(|it| {
+        it.version > since && it.namespace == "plain" && it.object == "Deployment/web"
+    });
+    let mut templates = Vec::from_iter(own.map(|event| &event.template));
+    templates.dedup();
+    ensure!(
+        templates.len() == 3,
+        "only the fix and the release may roll the Pods: {templates:#?}"
+    );
+    site.expect_no_forced_upgrade()
 }
 
 fn a_deletion_is_either_committed_or_warned_of(site: &Site) -> Result<()> {
@@ -125,86 +127,104 @@ fn a_deletion_is_either_committed_or_warned_of(site: &Site) -> Result<()> {
     site.company.wait_for(
         "kubectl get -n plain configmap/scratch networkpolicy/deny-egress --ignore-not-found -o name",
         "networkpolicy.networking.k8s.io/deny-egress",
-    )?;
-    site.wait_for_no_holds()
+    )
 }
 
-fn an_edit_every_second_delays_a_release_only_until_the_timeout(site: &Site) -> Result<()> {
+fn a_fix_outlasts_an_outage_until_the_timeout_and_returns_afterwards(site: &Site) -> Result<()> {
+    let outage = named("outage");
+    site.configure("10m", "1s")?;
+    site.push_release(outage, "during-the-outage")?;
+    site.company.env.git.set_read_only(true);
+    site.scale(outage, 6)?;
+    site.poll()?;
+    site.wait_for_release(outage, "during-the-outage")?;
+    site.wait_until_kept(&[outage])?;
+    site.wait_for_replicas(&[outage], 6)?;
+
+    site.patch_target(&serde_json::json!({"keepLive": {"timeout": "1s"}}), false)?;
+    site.wait_for_replicas(&[outage], 1)?;
+    site.wait_to_tell(outage, "reverted, waits")?;
+    for reason in ["HoldExpired", "EditReverted"] {
+        site.wait_for_event(reason)?;
+    }
+
+    site.company.env.git.set_read_only(false);
+    site.wait_for_pushes()?;
+    site.poll()?;
+    site.wait_for_replicas(&[outage], 6)?;
+    site.wait_to_tell(outage, "deployed from")
+}
+
+fn an_edit_every_second_delays_no_release(site: &Site) -> Result<()> {
     let [busy, dependant] = ["busy", "dependant"].map(named);
     if site.applier == Applier::Flux {
         site.company
             .push("echo '  dependsOn: [{name: busy}]' >> flux/dependant.yaml")?;
         site.deploy(&[])?;
     }
-    site.configure("20s", "15s")?;
+    site.configure("10m", "0s")?;
 
-    let is_done = AtomicBool::new(false);
+    let (since, is_done) = (site.cluster.version()?, AtomicBool::new(false));
     thread::scope(|scope| {
         let _done = wait::SetOnDrop(&is_done);
-        site.scale(busy, 2)?;
         scope.spawn(|| {
-            for count in (3..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
+            for count in (2..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
                 for action in [busy, dependant] {
-                    site.scale(action, 2 + count % 7).unwrap();
+                    site.scale(action, count).unwrap();
                 }
                 thread::sleep(Duration::from_secs(1));
             }
         });
-        for action in [busy, dependant] {
-            site.release(action, "between-edits")?;
+        for name in ["between-edits", "between-more-edits"] {
+            for action in [busy, dependant] {
+                site.push_release(action, name)?;
+            }
+            site.poll()?;
+            site.wait_for_release(busy, name)?;
+            site.wait_for_release(dependant, name)?;
         }
-        site.wait_for_release(busy, "between-edits")?;
-        site.wait_for_release(dependant, "between-edits")
+        anyhow::Ok(())
     })?;
-    site.close_windows(&[busy, dependant])
-}
+    site.wait_for_pushes()?;
+    site.deploy(&[])?;
 
-fn a_release_deploys_while_pushes_fail_and_the_fix_returns_afterwards(site: &Site) -> Result<()> {
-    let outage = named("outage");
-    site.configure("20s", "1s")?;
-    site.push_release(outage, "during-the-outage")?;
-    site.company.env.git.set_read_only(true);
-    site.scale(outage, 6)?;
-    site.poll()?;
-    site.wait_until_denied(&[outage])?;
-
-    site.wait_for_release(outage, "during-the-outage")?;
-    site.company.wait_for(
-        "kubectl get events -A --field-selector reason=HoldExpired -o name | grep -q . && kubectl reverser status | grep -c '^Hold expired: .*outage'",
-        "1",
+    for action in [busy, dependant] {
+        let counts = site.counts(action, since)?;
+        ensure!(
+            counts.is_sorted(),
+            "an edit of {} was reverted: {counts:?}",
+            action.name
+        );
+    }
+    let warnings = site.company.run(
+        "kubectl get events -A --field-selector type=Warning -o jsonpath='{range .items[*]}{.involvedObject.apiVersion} {.message}{\"\\n\"}{end}' | grep fluxcd.io || true",
     )?;
-    site.company.env.git.set_read_only(false);
-    site.company.wait_for(
-        "kubectl get deploy/web -n outage -o jsonpath={.spec.replicas}",
-        "6",
-    )
+    ensure!(warnings.trim().is_empty(), "{warnings}");
+    Ok(())
 }
 
-fn an_operator_that_hangs_or_is_killed_holds_nothing(site: &mut Site) -> Result<()> {
+fn appliers_go_on_beside_an_operator_that_hangs_or_is_killed(site: &mut Site) -> Result<()> {
     let plain = named("plain");
     site.configure("10m", "10m")?;
     for (signal, count) in [("STOP", 7), ("KILL", 8)] {
         site.scale(plain, count)?;
-        site.release(plain, signal)?;
-        site.wait_until_denied(&[plain])?;
+        site.wait_to_tell(plain, "kept live until")?;
 
         let operator = site.company.env.operator()?.id();
         site.company.run(&format!("kill -{signal} {operator}"))?;
-        // Flux retries by itself, and Argo CD at its next poll.
-        if site.applier == Applier::ArgoCd {
-            site.poll()?;
-        }
+        site.release(plain, signal)?;
         site.wait_for_release(plain, signal)?;
 
         if signal == "STOP" {
             site.company.run(&format!("kill -CONT {operator}"))?;
+            site.wait_to_tell(plain, "reverted, waits for its push")?;
+            site.close_windows(&[plain])?;
         } else {
             site.company.restart()?;
         }
-        site.company.wait_for(
-            "kubectl get deploy/web -n plain -o jsonpath={.spec.replicas}",
-            &count.to_string(),
-        )?;
+        site.wait_for_pushes()?;
+        site.deploy(&[])?;
+        site.wait_for_replicas(&[plain], count)?;
         site.wait_for_no_holds()?;
     }
     Ok(())
@@ -212,24 +232,33 @@ fn an_operator_that_hangs_or_is_killed_holds_nothing(site: &mut Site) -> Result<
 
 fn play(applier: Applier) -> Result<()> {
     let mut site = Site::start(applier, APPLICATIONS.iter().collect())?;
-    let played = fixes_stay_live_while_a_colleague_pushes(&site)
-        .and_then(|()| a_tenant_holds_only_her_own_applier(&site))
-        .and_then(|()| a_deletion_is_either_committed_or_warned_of(&site))
-        .and_then(|()| a_release_deploys_while_pushes_fail_and_the_fix_returns_afterwards(&site))
-        .and_then(|()| an_edit_every_second_delays_a_release_only_until_the_timeout(&site))
-        .and_then(|()| an_operator_that_hangs_or_is_killed_holds_nothing(&mut site));
+    let scenarios = [
+        vary_the_releases,
+        fixes_stay_live_and_releases_deploy_before_their_commits,
+        a_deletion_is_either_committed_or_warned_of,
+        a_fix_outlasts_an_outage_until_the_timeout_and_returns_afterwards,
+        an_edit_every_second_delays_no_release,
+        rollbacks::a_revert_wins_before_with_and_after_the_fetch,
+        rollbacks::a_colleagues_commit_of_the_same_field_wins,
+    ];
+    let played = scenarios
+        .iter()
+        .try_for_each(|scenario| scenario(&site))
+        .and_then(|()| appliers_go_on_beside_an_operator_that_hangs_or_is_killed(&mut site))
+        // Last, because the commit of its fix would stop the applier.
+        .and_then(|()| rollbacks::a_release_that_is_invalid_with_a_fix_ends_its_protection(&site));
     site.company.explain(played)
 }
 
 #[test]
 #[ignore = "suite keep-live"]
-fn holds_of_flux() -> Result<()> {
+fn pushes_beside_flux() -> Result<()> {
     play(Applier::Flux)
 }
 
 #[test]
 #[ignore = "suite keep-live"]
-fn holds_of_argocd() -> Result<()> {
+fn pushes_beside_argocd() -> Result<()> {
     ArgoCd::prepare_and_isolate()?;
     play(Applier::ArgoCd)
 }

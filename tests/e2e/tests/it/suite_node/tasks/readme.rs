@@ -51,7 +51,7 @@ pub(super) fn hot_fix(platform: &Platform) -> Result<()> {
     platform.reconcile("kustomization/web")?;
     platform
         .admin
-        .until(STATUS, &["Held: Kustomization flux-system/web"])?;
+        .until(STATUS, &["Kept live: ", "Kustomization flux-system/web"])?;
     alice.follow(HOT_FIX, "reverser save")?;
     has(
         &platform.commit_by("alice", "main", "1.2.1")?,

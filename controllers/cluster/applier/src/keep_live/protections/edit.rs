@@ -1,0 +1,175 @@
+//! One edit, from its review until its applier has the commit. Its serialized form is a stored format.
+
+use std::collections::BTreeSet;
+
+use applier_api::run::Run;
+use model::keep_live::EditedField;
+use model::{CommitId, Millis, RepoPath};
+use serde::{Deserialize, Serialize};
+use status_store::change_log::{ProposedCommit, RowKey};
+
+/// Ends an edit whose end is never reported, such as that of an abandoned pull request.
+const MAX_AGE: Millis = 7 * 24 * 3_600_000;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Edit {
+    /// Its resourceVersion or, while it is only reviewed, the one that it replaces.
+    pub(super) version: u64,
+    pub(super) made_at: Millis,
+    pub(super) stage: Stage,
+    /// The fields that have not lost their values. Empty if its review was not seen.
+    pub(super) fields: Vec<EditedField>,
+    /// The others. They are never protected again.
+    pub(super) lost: Vec<EditedField>,
+    /// Whether one of those still lacks its value.
+    pub(super) is_reverted: bool,
+    /// Whether it is only followed, and an applier may revert it.
+    pub(super) is_released: bool,
+    /// The last write that would have reverted it.
+    pub(super) kept: Option<KeptWrite>,
+    #[serde(skip)]
+    pub(super) row: Option<RowKey>,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) enum Stage {
+    /// No watch has delivered it yet. After `until`, it was never stored.
+    Reviewed {
+        until: Millis,
+    },
+    /// It waits for its push. `until` is set while no running branch writer is known to have it.
+    Pending {
+        until: Option<Millis>,
+    },
+    Proposed(Commit, ProposedCommit),
+    /// It is pushed or merged, and the history around it is not read yet.
+    Pushed {
+        commit: Commit,
+        is_merged: bool,
+        #[serde(skip)]
+        is_being_read: bool,
+    },
+    Landed(Landed),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Commit {
+    pub(super) id: CommitId,
+    /// The file that got the values, for an edit of chart output.
+    pub(super) values_file: Option<RepoPath>,
+}
+
+/// A commit on the branch that the applier follows.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Landed {
+    pub(super) commit: Commit,
+    pub(super) at: Millis,
+    /// A revision that has it.
+    pub(super) tip: CommitId,
+    /// The revisions that are known to lack it. Any other may have it, and its revert too.
+    pub(super) lacking: BTreeSet<CommitId>,
+    /// Whether the request to fetch has ended.
+    pub(super) is_fetched: bool,
+    /// Since when an idle applier has it, or will in its next run.
+    pub(super) confirmed_at: Option<Millis>,
+    /// Whether a run that has it has started.
+    pub(super) is_reached: bool,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct KeptWrite {
+    pub(super) at: Millis,
+    /// Those of the applier's last known run.
+    pub(super) revisions: Vec<CommitId>,
+}
+
+impl Edit {
+    pub(super) fn new(now: Millis, version: u64, stage: Stage) -> Self {
+        Self {
+            version,
+            made_at: now,
+            stage,
+            fields: Vec::new(),
+            lost: Vec::new(),
+            is_reverted: false,
+            is_released: false,
+            kept: None,
+            row: None,
+        }
+    }
+
+    pub(super) fn is_protected(&self) -> bool {
+        !self.fields.is_empty() && !self.is_released && !self.is_reached()
+    }
+
+    pub(super) fn is_reviewed(&self) -> bool {
+        matches!(self.stage, Stage::Reviewed { .. })
+    }
+
+    pub(super) fn is_reached(&self) -> bool {
+        self.landed().is_some_and(|landed| landed.is_reached)
+    }
+
+    pub(super) fn landed(&self) -> Option<&Landed> {
+        match &self.stage {
+            Stage::Landed(landed) => Some(landed),
+            _ => None,
+        }
+    }
+
+    pub(super) fn landed_mut(&mut self) -> Option<&mut Landed> {
+        match &mut self.stage {
+            Stage::Landed(landed) => Some(landed),
+            _ => None,
+        }
+    }
+
+    pub(super) fn commit(&self) -> Option<&CommitId> {
+        match &self.stage {
+            Stage::Reviewed { .. } | Stage::Pending { .. } => None,
+            Stage::Proposed(commit, _)
+            | Stage::Pushed { commit, .. }
+            | Stage::Landed(Landed { commit, .. }) => Some(&commit.id),
+        }
+    }
+
+    pub(super) fn kept_at(&self) -> Option<Millis> {
+        self.kept.as_ref().map(|kept| kept.at)
+    }
+
+    /// Returns whether no report of it has come in time.
+    pub(super) fn is_overdue(&self, now: Millis) -> bool {
+        match self.stage {
+            Stage::Reviewed { until } | Stage::Pending { until: Some(until) } => until <= now,
+            _ => self.made_at + MAX_AGE <= now,
+        }
+    }
+
+    /// Returns whether nothing is left to protect, to request or to report.
+    pub(super) fn is_over(&self) -> bool {
+        self.landed().is_some() && self.fields.is_empty() && !self.is_reverted
+    }
+
+    pub(super) fn overlaps(&self, field: &EditedField) -> bool {
+        self.fields.iter().any(|own| own.path.overlaps(&field.path))
+    }
+
+    /// Ends the protection of the fields that overlap this one.
+    pub(super) fn lose(&mut self, field: &EditedField) {
+        let lost = self
+            .fields
+            .extract_if(.., |own| own.path.overlaps(&field.path));
+        self.lost.extend(lost);
+    }
+}
+
+impl Landed {
+    /// Returns whether a run of these revisions may have the commit. In doubt it has, so that a rollback passes.
+    pub(super) fn may_be_in(&self, revisions: &[CommitId]) -> bool {
+        revisions.is_empty() || revisions.iter().any(|it| !self.lacking.contains(it))
+    }
+
+    pub(super) fn passes_parent_of(&self, run: &Run) -> bool {
+        run.gets_through_parent(self.commit.values_file.as_ref())
+    }
+}

@@ -1,0 +1,549 @@
+//! Decides for how long each edit is protected, and what to ask of its applier. Pure. Times are wall times, because
+//! they outlast the process.
+//!
+//! [`edit`] has the stages of an edit, and [`object`] the rules that move it on. This file routes each event to the
+//! objects that it concerns, and collects the effects. What a protected edit does to a write is `model::keep_live`.
+
+mod edit;
+mod object;
+#[cfg(test)]
+mod properties;
+mod stored;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use applier_api::client::Reference;
+use applier_api::run::{Run, Status};
+use model::keep_live::{EditedField, Update};
+use model::{
+    ApplierOwner, CommitId, GitBranchKey, Millis, RepoPath, ResourceId, ServedType, TargetKey, Uid,
+};
+use serde_json::Value;
+use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, RowKey};
+use writer::effect::LiveReference;
+
+use self::edit::{Edit, Stage};
+use self::object::{Object, SETTLE_TIME};
+pub(super) use self::stored::Encoded;
+
+/// How often an applier with protected objects is read, and how much each further one of a target adds at least.
+const READ_INTERVAL: Millis = 5_000;
+const READ_SPACING: Millis = 100;
+/// The shortest time between two reads of a pull request that kept writes cause.
+const REFRESH_INTERVAL: Millis = 5_000;
+
+/// An editor's write that the API server is about to store.
+#[derive(Debug, Clone)]
+pub struct Review {
+    pub object: ResourceId,
+    pub served: Arc<ServedType>,
+    /// The applier that the object names, unless the review has only a Scale.
+    pub applier: Option<ApplierOwner>,
+    /// The resourceVersion that it replaces.
+    pub old_version: u64,
+    pub fields: Vec<EditedField>,
+    /// Without protection, its editor is still told of a revert.
+    pub is_protected: bool,
+}
+
+/// A branch writer's report of a change.
+#[derive(Debug, Clone)]
+pub(super) struct Change {
+    pub(super) object: ResourceId,
+    pub(super) served: Arc<ServedType>,
+    pub(super) uid: Option<Uid>,
+    pub(super) applier: Option<ApplierOwner>,
+    pub(super) version: u64,
+    pub(super) row: RowKey,
+    pub(super) is_deletion: bool,
+    pub(super) outcome: Outcome,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Pending,
+    /// Its branch writer has stopped, and the next one may find it in the journal.
+    Interrupted,
+    Committed {
+        commit: CommitId,
+        values_file: Option<RepoPath>,
+        /// Set if it waits for a merge.
+        proposal: Option<ProposedCommit>,
+    },
+    /// It is refused or unchanged.
+    NoCommit,
+    /// It is no edit of this target.
+    Ignored,
+}
+
+/// What is known of the branch around a commit that was pushed or merged.
+#[derive(Debug, Clone)]
+pub(super) struct History {
+    pub(super) commit: CommitId,
+    /// Some of its ancestors.
+    pub(super) earlier: BTreeSet<CommitId>,
+    /// Some revisions that have it, and the newest of them.
+    pub(super) later: BTreeSet<CommitId>,
+    pub(super) tip: CommitId,
+}
+
+/// A commit to get to an applier.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct FetchOrder {
+    pub(super) applier: ApplierOwner,
+    pub(super) commit: CommitId,
+    /// Revisions that are known to lack it.
+    pub(super) earlier: BTreeSet<CommitId>,
+    pub(super) values_files: BTreeSet<RepoPath>,
+    /// It stands for every commit that had landed by then.
+    pub(super) landed_at: Millis,
+}
+
+/// Something to do for a target.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Effect {
+    ReadHistory {
+        commit: CommitId,
+        is_merged: bool,
+    },
+    ReadApplier(ApplierOwner),
+    ReadObject(ResourceId, Arc<ServedType>),
+    /// A run may have a merge that the branch writer has not seen yet.
+    ReadPullRequest,
+    Fetch(FetchOrder),
+    RequestRun {
+        applier: Reference,
+        is_forced: bool,
+    },
+    /// An applier has deployed a colleague's value over an edit that is not committed yet.
+    MarkLate(ResourceId),
+    Notify(Notice, ResourceId, LiveReference),
+}
+
+/// What people are told about an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Notice {
+    Expired,
+    Reverted,
+    RunFailed,
+    /// Git has taken the edit back before Helm deployed it.
+    RolledBack,
+    /// A run that had the edit's commit was kept from changing the field.
+    RollbackDelayed,
+}
+
+/// An applier with protected objects.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Hold {
+    pub applier: ApplierOwner,
+    pub object: ResourceId,
+    /// Set once a write was kept.
+    pub deadline: Option<Millis>,
+    pub is_expired: bool,
+}
+
+/// The edits of all targets with `spec.keepLive`.
+#[derive(Debug, Default)]
+pub(super) struct Protections {
+    targets: BTreeMap<TargetKey, Target>,
+    /// The last known run of each applier, and when that was known.
+    runs: BTreeMap<ApplierOwner, (Run, Millis)>,
+    effects: Vec<(TargetKey, Effect)>,
+}
+
+#[derive(Debug, Default)]
+struct Target {
+    timeout: Millis,
+    objects: BTreeMap<ResourceId, Object>,
+    /// Set for a target from the store, which ends then unless it is configured.
+    restored_until: Option<Millis>,
+    /// When each applier is read next.
+    reads: BTreeMap<ApplierOwner, Millis>,
+    needs_refresh: bool,
+    next_refresh: Millis,
+}
+
+impl Protections {
+    /// Adds a target or changes its timeout, which moves the deadlines. Zero protects nothing.
+    pub(super) fn configure(&mut self, key: &TargetKey, timeout: Millis) {
+        let target = self.targets.entry(key.clone()).or_default();
+        target.timeout = timeout;
+        if target.restored_until.take().is_none() {
+            return;
+        }
+
+        // Nobody has followed these objects for a while.
+        let followed = target.objects.iter().filter(|(_, it)| it.has_fields());
+        let reads = followed.map(|(id, it)| Effect::ReadObject(id.clone(), Arc::clone(&it.served)));
+        let fetches = fetch_orders(target.objects.values(), |_| true);
+        let effects = reads.chain(fetches.into_iter().map(Effect::Fetch));
+        self.effects.extend(effects.map(|it| (key.clone(), it)));
+    }
+
+    pub(super) fn remove(&mut self, key: &TargetKey) {
+        self.targets.remove(key);
+    }
+
+    /// Returns whether nothing happens until the next review or change.
+    pub(super) fn is_idle(&self) -> bool {
+        self.targets.values().all(|it| it.objects.is_empty())
+    }
+
+    /// Returns until when the edit is kept at least, if it is protected.
+    pub(super) fn note_review(
+        &mut self,
+        now: Millis,
+        key: &TargetKey,
+        review: Review,
+    ) -> Option<Millis> {
+        let target = self.targets.get_mut(key)?;
+        let object = target.objects.entry(review.object.clone());
+        let object = object.or_insert_with(|| Object::new(Arc::clone(&review.served)));
+        let is_protected = object.note_review(now, review) && target.timeout > 0;
+        is_protected.then(|| object.first_kept_at.unwrap_or(now) + target.timeout)
+    }
+
+    pub(super) fn note_change(&mut self, now: Millis, key: &TargetKey, change: Change) {
+        let Some(target) = self.targets.get_mut(key) else {
+            return;
+        };
+        let is_ignored = change.outcome == Outcome::Ignored;
+        if is_ignored && !target.objects.contains_key(&change.object) {
+            return;
+        }
+
+        let id = change.object.clone();
+        let object = target.objects.entry(id.clone());
+        let object = object.or_insert_with(|| Object::new(Arc::clone(&change.served)));
+        object.note_change(now, change);
+        // The report of an applier's write has no values.
+        let is_followed = |edit: &Edit| !edit.fields.is_empty() || edit.is_reverted;
+        if is_ignored && object.edits.iter().any(is_followed) {
+            let read = Effect::ReadObject(id, Arc::clone(&object.served));
+            self.effects.push((key.clone(), read));
+        }
+    }
+
+    pub(super) fn note_proposal(&mut self, branch: &GitBranchKey, event: &ProposalEvent) {
+        for target in self.targets.values_mut() {
+            for object in target.objects.values_mut() {
+                object.note_proposal(branch, event);
+            }
+        }
+    }
+
+    pub(super) fn note_history(&mut self, now: Millis, key: &TargetKey, history: &History) {
+        let Some(target) = self.targets.get_mut(key) else {
+            return;
+        };
+        let landed = target.objects.values_mut().filter_map(|object| {
+            let last_run = object.applier.as_ref().and_then(|it| self.runs.get(it));
+            let has_landed = object.note_history(now, history, last_run.map(|(run, _)| run));
+            has_landed.then_some(&*object)
+        });
+        let orders = fetch_orders(landed, |landed| landed.commit.id == history.commit);
+        self.effects.extend(
+            orders
+                .into_iter()
+                .map(|it| (key.clone(), Effect::Fetch(it))),
+        );
+    }
+
+    /// Returns what to store instead of an update, and the targets for which that keeps a value. `mark` is the applier
+    /// that the update names, and `may_protect` says whether a target may stand against it.
+    pub(super) fn keep(
+        &mut self,
+        now: Millis,
+        (id, mark): (&ResourceId, &ApplierOwner),
+        update: Update<'_>,
+        may_protect: impl Fn(&TargetKey) -> bool,
+    ) -> Option<(Value, Vec<TargetKey>)> {
+        let revisions = self
+            .runs
+            .get(mark)
+            .map_or(&[][..], |(run, _)| &run.revisions);
+        let (mut stored, mut keepers) = (None, Vec::new());
+        for (key, target) in &mut self.targets {
+            let Some(object) = target.objects.get_mut(id) else {
+                continue;
+            };
+            let is_in_time = object.first_kept_at.unwrap_or(now) + target.timeout > now;
+            if !is_in_time || !may_protect(key) {
+                continue;
+            }
+            let written = stored.as_ref().unwrap_or(update.written);
+            let Some((kept, has_value)) = object.keep(now, Update { written, ..update }, revisions)
+            else {
+                continue;
+            };
+
+            stored = Some(kept);
+            if has_value {
+                object.note_applier(Some(mark.clone()));
+                let is_proposed = |edit: &Edit| matches!(edit.stage, Stage::Proposed(..));
+                target.needs_refresh |= object.edits.iter().any(is_proposed);
+                keepers.push(key.clone());
+            }
+        }
+        Some((stored?, keepers))
+    }
+
+    /// Takes a run that has not written anything yet.
+    pub(super) fn note_start(&mut self, now: Millis, run: Run) {
+        for target in self.targets.values_mut() {
+            for (_, object) in target.objects_of(&run.owner) {
+                object.note_start(&run);
+            }
+        }
+        self.runs.insert(run.owner.clone(), (run, now));
+    }
+
+    /// Takes the result of a read that began at `read_at`.
+    pub(super) fn note_status(&mut self, key: &TargetKey, read_at: Millis, status: &Status) {
+        let owner = &status.run.owner;
+        let is_outdated = self.runs.get(owner).is_some_and(|(_, at)| read_at < *at);
+        let Some(target) = self.targets.get_mut(key).filter(|_| !is_outdated) else {
+            return;
+        };
+
+        let objects = target.objects_of(owner);
+        let requests = objects.filter_map(|(id, object)| object.note_status(id, read_at, status));
+        if let Some(is_forced) = requests.max() {
+            let applier = status.applier.clone();
+            self.effects
+                .push((key.clone(), Effect::RequestRun { applier, is_forced }));
+        }
+        self.runs
+            .insert(owner.clone(), (status.run.clone(), read_at));
+    }
+
+    /// Ends what only a read of an applier could end, because it is gone or may not be read.
+    pub(super) fn note_unreadable(&mut self, key: &TargetKey, applier: &ApplierOwner) {
+        for (_, object) in self.objects_of(key, applier) {
+            object.repair = None;
+            object.edits.retain(|edit| edit.landed().is_none());
+        }
+    }
+
+    /// Notes that nothing more can be done to get the commits to the applier's next run.
+    pub(super) fn note_fetched(&mut self, key: &TargetKey, order: &FetchOrder) {
+        for landed in self.landed_by(key, order) {
+            landed.is_fetched = true;
+        }
+    }
+
+    /// Notes that the applier's next run has the commits, and that a HelmRelease was asked for one.
+    pub(super) fn note_confirmed(&mut self, now: Millis, key: &TargetKey, order: &FetchOrder) {
+        for landed in self.landed_by(key, order) {
+            landed.confirmed_at.get_or_insert(now);
+        }
+        if let Some(due) = self
+            .targets
+            .get_mut(key)
+            .and_then(|it| it.reads.get_mut(&order.applier))
+        {
+            *due = now + SETTLE_TIME;
+        }
+    }
+
+    pub(super) fn note_live(&mut self, key: &TargetKey, id: &ResourceId, live: &Value) {
+        let object = self
+            .targets
+            .get_mut(key)
+            .and_then(|it| it.objects.get_mut(id));
+        if object.is_some_and(|object| object.note_live(live)) {
+            self.effects
+                .push((key.clone(), Effect::MarkLate(id.clone())));
+        }
+    }
+
+    /// Lets time pass, and returns what has to be done.
+    pub(super) fn advance(&mut self, now: Millis) -> Vec<(TargetKey, Effect)> {
+        self.targets
+            .retain(|_, target| target.restored_until.is_none_or(|until| now < until));
+        for (key, target) in &mut self.targets {
+            if target.restored_until.is_none() {
+                let effects = target.advance(now).into_iter();
+                self.effects.extend(effects.map(|it| (key.clone(), it)));
+            }
+        }
+        std::mem::take(&mut self.effects)
+    }
+
+    /// Returns each applier with the object whose protection ends first, or has just ended.
+    pub(super) fn holds(&self, key: &TargetKey) -> Vec<Hold> {
+        let Some(target) = self.targets.get(key) else {
+            return Vec::new();
+        };
+        let objects = target.objects.iter();
+        let mut holds = Vec::from_iter(objects.filter_map(|(id, object)| {
+            let hold = Hold {
+                applier: object.applier.clone()?,
+                object: id.clone(),
+                deadline: object.first_kept_at.map(|at| at + target.timeout),
+                is_expired: object.is_expired,
+            };
+            (object.is_protected() || object.is_expired).then_some(hold)
+        }));
+        holds.sort_by_key(|hold| (hold.applier.clone(), hold.deadline.unwrap_or(Millis::MAX)));
+        holds.dedup_by(|later, first| later.applier == first.applier);
+        holds
+    }
+
+    /// Returns what the rows of the change log have to say.
+    pub(super) fn liveness(&self, now: Millis) -> BTreeMap<(TargetKey, RowKey), Liveness> {
+        let mut rows = BTreeMap::new();
+        for (key, target) in &self.targets {
+            // Until a write is kept the deadline moves, so the rows follow it in steps.
+            let earliest = now - now % (target.timeout / 4).max(1);
+            for object in target.objects.values() {
+                let until = object.first_kept_at.unwrap_or(earliest) + target.timeout;
+                for edit in &object.edits {
+                    let is_kept = edit.is_protected() && object.applier.is_some();
+                    let liveness = match edit.is_reverted {
+                        true => Some(Liveness::Reverted),
+                        false => is_kept.then_some(Liveness::KeptUntil(until)),
+                    };
+                    rows.extend(edit.row.map(|row| (key.clone(), row)).zip(liveness));
+                }
+            }
+        }
+        rows
+    }
+
+    /// Returns the objects whose writes the webhook has to see.
+    pub(super) fn protected(&self) -> impl Iterator<Item = &ResourceId> {
+        let objects = self.targets.values().flat_map(|target| &target.objects);
+        objects
+            .filter(|(_, it)| it.is_protected())
+            .map(|(id, _)| id)
+    }
+
+    fn objects_of(
+        &mut self,
+        key: &TargetKey,
+        applier: &ApplierOwner,
+    ) -> Vec<(&ResourceId, &mut Object)> {
+        let target = self.targets.get_mut(key).into_iter();
+        target.flat_map(|it| it.objects_of(applier)).collect()
+    }
+
+    fn landed_by(&mut self, key: &TargetKey, order: &FetchOrder) -> Vec<&mut edit::Landed> {
+        let objects = self.objects_of(key, &order.applier).into_iter();
+        let edits = objects.flat_map(|(_, object)| &mut object.edits);
+        let landed = edits.filter_map(Edit::landed_mut);
+        landed.filter(|it| it.at <= order.landed_at).collect()
+    }
+}
+
+impl Target {
+    fn objects_of(
+        &mut self,
+        applier: &ApplierOwner,
+    ) -> std::vec::IntoIter<(&ResourceId, &mut Object)> {
+        let objects = self.objects.iter_mut();
+        Vec::from_iter(objects.filter(|(_, it)| it.applier.as_ref() == Some(applier))).into_iter()
+    }
+
+    fn advance(&mut self, now: Millis) -> Vec<Effect> {
+        let (mut effects, mut commits) = (Vec::new(), BTreeSet::new());
+        for (id, object) in &mut self.objects {
+            let has_expired = object.advance(now, self.timeout);
+            object
+                .notices
+                .extend(has_expired.then_some(Notice::Expired));
+            for notice in std::mem::take(&mut object.notices) {
+                let live = LiveReference {
+                    served: Arc::clone(&object.served),
+                    uid: object.uid.clone(),
+                };
+                effects.push(Effect::Notify(notice, id.clone(), live));
+            }
+            for edit in &mut object.edits {
+                if let Stage::Pushed {
+                    commit,
+                    is_merged,
+                    is_being_read: is_being_read @ false,
+                } = &mut edit.stage
+                {
+                    *is_being_read = true;
+                    if commits.insert(commit.id.clone()) {
+                        effects.push(Effect::ReadHistory {
+                            commit: commit.id.clone(),
+                            is_merged: *is_merged,
+                        });
+                    }
+                }
+            }
+        }
+        self.objects.retain(|_, object| {
+            !object.edits.is_empty() || (object.repair.is_some() && object.applier.is_some())
+        });
+
+        effects.extend(self.due_reads(now).into_iter().map(Effect::ReadApplier));
+        if self.needs_refresh && self.next_refresh <= now {
+            (self.needs_refresh, self.next_refresh) = (false, now + REFRESH_INTERVAL);
+            effects.push(Effect::ReadPullRequest);
+        }
+        effects
+    }
+
+    fn due_reads(&mut self, now: Millis) -> Vec<ApplierOwner> {
+        let objects = self.objects.values();
+        let followed = objects.filter(|it| it.has_fields() || it.repair.is_some());
+        let followed = BTreeSet::from_iter(followed.filter_map(|it| it.applier.as_ref()));
+        self.reads.retain(|applier, _| followed.contains(applier));
+
+        let interval = READ_INTERVAL.max(READ_SPACING * followed.len() as Millis);
+        let is_due =
+            |applier: &&ApplierOwner| self.reads.get(applier).is_none_or(|due| *due <= now);
+        let due = Vec::from_iter(followed.into_iter().filter(is_due).cloned());
+        self.reads
+            .extend(due.iter().map(|it| (it.clone(), now + interval)));
+        due
+    }
+}
+
+/// Returns an order for each applier of the chosen commits.
+fn fetch_orders<'a>(
+    objects: impl Iterator<Item = &'a Object>,
+    is_chosen: impl Fn(&edit::Landed) -> bool,
+) -> Vec<FetchOrder> {
+    let mut orders = BTreeMap::new();
+    for object in objects {
+        let landed = object.edits.iter().filter_map(Edit::landed);
+        for (applier, landed) in object
+            .applier
+            .iter()
+            .cycle()
+            .zip(landed.filter(|it| is_chosen(it)))
+        {
+            let order = FetchOrder {
+                applier: applier.clone(),
+                commit: landed.tip.clone(),
+                earlier: landed.lacking.clone(),
+                values_files: BTreeSet::from_iter(landed.commit.values_file.clone()),
+                landed_at: landed.at,
+            };
+            let order = order.joined(orders.remove(applier));
+            orders.insert(applier, order);
+        }
+    }
+    orders.into_values().collect()
+}
+
+impl FetchOrder {
+    /// Returns one order for the commits of both.
+    pub(super) fn joined(self, other: Option<Self>) -> Self {
+        let Some(other) = other else { return self };
+        let (earlier, mut later) = match other.landed_at <= self.landed_at {
+            true => (other, self),
+            false => (self, other),
+        };
+        later.values_files.extend(earlier.values_files);
+        later
+    }
+}

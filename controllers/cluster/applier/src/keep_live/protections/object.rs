@@ -1,0 +1,490 @@
+//! The edits of one object, and what ends their protection. Its serialized form is a stored format.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use applier_api::run::{Run, Status};
+use model::keep_live::{EditedField, PendingEdit, Update, keep};
+use model::{ApplierOwner, CommitId, GitBranchKey, Millis, ResourceId, ServedType, Uid};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use status_store::change_log::{ProposalEvent, ProposalState};
+
+use super::edit::{Commit, Edit, KeptWrite, Landed, Stage};
+use super::{Change, History, Notice, Outcome, Review};
+
+/// How long a reviewed write may take to reach the branch writer.
+const UNSEEN_TIMEOUT: Millis = 30_000;
+/// How long the next branch writer gets to report the edits of the journal or the watch history.
+pub(super) const RECOVERY_TIMEOUT: Millis = 120_000;
+/// How long after a fetch a run may still choose the revision before it.
+pub(super) const SETTLE_TIME: Millis = 2_000;
+/// Beyond this, the two oldest edits become one.
+const MAX_EDITS: usize = 32;
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct Object {
+    pub(super) served: Arc<ServedType>,
+    pub(super) uid: Option<Uid>,
+    pub(super) applier: Option<ApplierOwner>,
+    /// Oldest first.
+    pub(super) edits: Vec<Edit>,
+    /// With the target's timeout, it gives the deadline.
+    pub(super) first_kept_at: Option<Millis>,
+    /// Set from the deadline until the applier has written.
+    pub(super) is_expired: bool,
+    pub(super) repair: Option<Repair>,
+    #[serde(skip)]
+    pub(super) notices: Vec<Notice>,
+}
+
+/// A run to request, because an ended protection has left a value that Git may not have.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(super) struct Repair {
+    /// A release that was last upgraded before this time still has that value, and needs a forced upgrade.
+    pub(super) stale_until: Option<Millis>,
+}
+
+impl Object {
+    pub(super) fn new(served: Arc<ServedType>) -> Self {
+        Self {
+            served,
+            uid: None,
+            applier: None,
+            edits: Vec::new(),
+            first_kept_at: None,
+            is_expired: false,
+            repair: None,
+            notices: Vec::new(),
+        }
+    }
+
+    pub(super) fn is_protected(&self) -> bool {
+        self.edits.iter().any(Edit::is_protected)
+    }
+
+    pub(super) fn has_fields(&self) -> bool {
+        self.edits.iter().any(|edit| !edit.fields.is_empty())
+    }
+
+    pub(super) fn note_applier(&mut self, mark: Option<ApplierOwner>) {
+        let mark = mark.filter(|mark| !matches!(mark, ApplierOwner::Manager { .. }));
+        self.applier = mark.or(self.applier.take());
+    }
+
+    /// Adds an edit, and returns whether it is protected.
+    pub(super) fn note_review(&mut self, now: Millis, review: Review) -> bool {
+        self.note_applier(review.applier);
+        for field in &review.fields {
+            let mut earlier = self.edits.iter().flat_map(|edit| &edit.fields);
+            let last = earlier.rfind(|earlier| earlier.path.overlaps(&field.path));
+            let is_last_stored = self.edits.last().is_some_and(|edit| !edit.is_reviewed());
+            if is_last_stored && last.is_some_and(|last| last.is_interrupted_before(field)) {
+                self.lose(field);
+            }
+            for edit in &mut self.edits {
+                edit.lost.retain(|lost| !lost.path.overlaps(&field.path));
+                edit.is_reverted &= !edit.lost.is_empty();
+            }
+        }
+
+        let until = now + UNSEEN_TIMEOUT;
+        let edit = Edit {
+            fields: review.fields,
+            is_released: !review.is_protected || self.is_expired,
+            ..Edit::new(now, review.old_version, Stage::Reviewed { until })
+        };
+        let is_protected = edit.is_protected();
+        self.edits.push(edit);
+        self.limit_edits();
+        is_protected
+    }
+
+    pub(super) fn note_change(&mut self, now: Millis, change: Change) {
+        self.uid = change.uid.or(self.uid.take());
+        self.note_applier(change.applier);
+        if change.is_deletion {
+            self.edits.iter_mut().for_each(|edit| edit.fields.clear());
+        }
+        let is_known = self.confirm(change.version);
+        let stage = match change.outcome {
+            Outcome::Pending => Stage::Pending { until: None },
+            Outcome::Interrupted => Stage::Pending {
+                until: Some(now + RECOVERY_TIMEOUT),
+            },
+            Outcome::Committed {
+                commit,
+                values_file,
+                proposal,
+            } => {
+                let commit = Commit {
+                    id: commit,
+                    values_file,
+                };
+                match proposal {
+                    Some(proposal) => Stage::Proposed(commit, proposal),
+                    None => pushed(commit, false),
+                }
+            }
+            Outcome::NoCommit | Outcome::Ignored => {
+                self.is_expired &= is_known;
+                return self.end(|edit| edit.version == change.version && !edit.is_reviewed());
+            }
+        };
+
+        if !is_known {
+            let is_earlier = |edit: &&Edit| edit.version < change.version;
+            let position = self.edits.iter().take_while(is_earlier).count();
+            self.edits
+                .insert(position, Edit::new(now, change.version, stage.clone()));
+        }
+        for edit in &mut self.edits {
+            if edit.version == change.version && !edit.is_reviewed() {
+                (edit.stage, edit.row) = (stage.clone(), Some(change.row));
+            }
+        }
+        self.limit_edits();
+    }
+
+    /// Finds the edits that a reported change has stored, and returns whether there are any.
+    fn confirm(&mut self, version: u64) -> bool {
+        let is_known = |edit: &Edit| edit.version == version && !edit.is_reviewed();
+        if self.edits.iter().any(is_known) {
+            return true;
+        }
+
+        // Of the writes that were reviewed before it, all but the last have lost a conflict or were rejected.
+        let is_candidate = |edit: &Edit| edit.is_reviewed() && edit.version < version;
+        let candidates = self.edits.iter_mut().filter(|edit| is_candidate(edit));
+        if let Some(stored) = candidates.max_by_key(|edit| edit.version) {
+            (stored.version, stored.stage) = (version, Stage::Pending { until: None });
+        }
+        self.edits.retain(|edit| !is_candidate(edit));
+        self.edits.iter().any(is_known)
+    }
+
+    pub(super) fn note_proposal(&mut self, branch: &GitBranchKey, event: &ProposalEvent) {
+        for edit in &mut self.edits {
+            if let Stage::Proposed(commit, proposal) = &mut edit.stage {
+                *proposal = proposal.clone().after(branch, event, &commit.id);
+                if proposal.state == ProposalState::Merged {
+                    edit.stage = pushed(commit.clone(), true);
+                }
+            }
+        }
+
+        let is_withdrawn = |edit: &Edit| matches!(&edit.stage, Stage::Proposed(_, proposal) if proposal.state == ProposalState::Withdrawn);
+        // A reviewer has rejected it, so it does not wait for the applier's interval.
+        if self
+            .edits
+            .iter()
+            .any(|edit| is_withdrawn(edit) && edit.is_protected())
+        {
+            self.request_repair(None);
+        }
+        self.end(is_withdrawn);
+    }
+
+    /// Takes the history around a pushed or merged commit. Returns whether an edit has waited for it.
+    pub(super) fn note_history(
+        &mut self,
+        now: Millis,
+        history: &History,
+        last_run: Option<&Run>,
+    ) -> bool {
+        let running = last_run.into_iter().flat_map(|run| &run.revisions);
+        let lacking = history.earlier.iter().chain(running);
+        let lacking =
+            BTreeSet::from_iter(lacking.filter(|it| !history.later.contains(it)).cloned());
+
+        let mut has_landed = false;
+        for edit in &mut self.edits {
+            if let Stage::Pushed { commit, .. } = &edit.stage
+                && commit.id == history.commit
+            {
+                edit.stage = Stage::Landed(Landed {
+                    commit: commit.clone(),
+                    at: now,
+                    tip: history.tip.clone(),
+                    lacking: lacking.clone(),
+                    is_fetched: false,
+                    confirmed_at: None,
+                    is_reached: false,
+                });
+                has_landed = true;
+                // Nothing could tell when it is deployed.
+                if self.applier.is_none() {
+                    edit.fields.clear();
+                }
+            }
+        }
+        if let Some(run) = last_run.filter(|_| has_landed) {
+            self.note_past_run(run, false);
+        }
+        has_landed
+    }
+
+    /// Returns what to store instead of an applier's update, and whether that keeps a value.
+    pub(super) fn keep(
+        &mut self,
+        now: Millis,
+        update: Update<'_>,
+        revisions: &[CommitId],
+    ) -> Option<(Value, bool)> {
+        let mut protected = Vec::from_iter(self.edits.iter_mut().filter(|it| it.is_protected()));
+        let pending = protected.iter().enumerate().map(|(position, edit)| {
+            let previous = position.checked_sub(1).map(|it| protected[it].commit());
+            PendingEdit {
+                fields: &edit.fields,
+                replaces_git: previous
+                    .is_none_or(|commit| commit.is_some() && commit != edit.commit()),
+            }
+        });
+        let kept = keep(update, &Vec::from_iter(pending))?;
+
+        for position in &kept.edits {
+            let revisions = revisions.to_vec();
+            protected[*position].kept = Some(KeptWrite { at: now, revisions });
+            self.first_kept_at.get_or_insert(now);
+        }
+        Some((kept.object, !kept.edits.is_empty()))
+    }
+
+    /// Ends the protection of the edits that a run has, before its first write.
+    pub(super) fn note_start(&mut self, run: &Run) {
+        for landed in self.edits.iter_mut().filter_map(Edit::landed_mut) {
+            landed.is_reached |= match landed.passes_parent_of(run) {
+                true => landed.is_fetched,
+                false => landed.may_be_in(&run.revisions),
+            };
+        }
+    }
+
+    /// The same for a run that has begun already, so that the protection may have hidden a rollback from it.
+    fn note_past_run(&mut self, run: &Run, is_synced: bool) {
+        let (mut needs_run, mut was_late) = (false, false);
+        for edit in &mut self.edits {
+            let was_protected = edit.is_protected();
+            let Stage::Landed(landed) = &mut edit.stage else {
+                continue;
+            };
+            let names_commit = !run.revisions.is_empty() && !landed.passes_parent_of(run);
+            if names_commit && landed.may_be_in(&run.revisions) {
+                landed.is_reached = true;
+                // With server-side diff, Argo CD is Synced because the field was kept.
+                needs_run |= was_protected && (!is_synced || edit.kept.is_some());
+                was_late |= was_protected
+                    && edit
+                        .kept
+                        .as_ref()
+                        .is_some_and(|kept| kept.revisions == run.revisions);
+            }
+        }
+        if needs_run {
+            self.request_repair(None);
+        }
+        self.notices
+            .extend(was_late.then_some(Notice::RollbackDelayed));
+    }
+
+    /// Takes what a read that began at `read_at` has found. Returns the run to request: whether it is forced.
+    pub(super) fn note_status(
+        &mut self,
+        id: &ResourceId,
+        read_at: Millis,
+        status: &Status,
+    ) -> Option<bool> {
+        self.note_past_run(&status.run, status.is_synced);
+
+        let was_kept =
+            |edit: &Edit| edit.is_protected() && edit.kept_at().is_some_and(|at| at < read_at);
+        if status.has_failed_on(id) && self.edits.iter().any(was_kept) {
+            self.release();
+            self.notices.push(Notice::RunFailed);
+        }
+        if !status.is_idle {
+            return None;
+        }
+
+        self.finish_deployed(read_at, status);
+        let repair = self.repair.take()?;
+        let is_stale = status
+            .upgraded_at
+            .zip(repair.stale_until)
+            .is_some_and(|(upgraded, stale)| upgraded <= stale);
+        status.applies(id, &self.served.kind).then_some(is_stale)
+    }
+
+    /// Ends the edits that an idle applier has, or will have in its next run.
+    fn finish_deployed(&mut self, read_at: Millis, status: &Status) {
+        let (mut fields, mut stale_until) = (Vec::new(), None);
+        let (mut needs_run, mut was_late) = (false, false);
+        for edit in &mut self.edits {
+            let Stage::Landed(landed) = &mut edit.stage else {
+                continue;
+            };
+            let is_confirmed = landed
+                .confirmed_at
+                .is_some_and(|at| at + SETTLE_TIME <= read_at);
+            // A release that has not been upgraded is checked once its run was requested, after the fetch.
+            let is_checked_later = status.upgraded_at.is_some() && landed.confirmed_at.is_some();
+            if !is_confirmed && (!landed.is_reached || is_checked_later) {
+                continue;
+            }
+            let was_kept_since = edit.kept.as_ref().is_some_and(|kept| landed.at <= kept.at);
+            needs_run |= was_kept_since && !landed.is_reached;
+            landed.is_reached = true;
+            let own = std::mem::take(&mut edit.fields);
+            if is_confirmed && !own.is_empty() {
+                stale_until = stale_until.max(edit.kept_at().max(Some(edit.made_at)));
+                was_late |= edit.kept.is_some();
+                EditedField::join(&mut fields, own.iter().cloned());
+            }
+        }
+
+        if needs_run {
+            self.request_repair(None);
+        }
+        // An upgrade that lacks the edit would have been kept. So the commit has changed nothing: it was reverted.
+        let is_stale = status.upgraded_at.is_some() && status.upgraded_at <= stale_until;
+        if is_stale && !fields.iter().all(EditedField::is_undone) {
+            self.request_repair(stale_until);
+            self.notices.push(Notice::RolledBack);
+            self.notices
+                .extend(was_late.then_some(Notice::RollbackDelayed));
+        }
+    }
+
+    /// Compares the edits with the live object. Returns whether an unpushed one was replaced by a third value.
+    pub(super) fn note_live(&mut self, live: &Value) -> bool {
+        let version = live["metadata"]["resourceVersion"].as_str();
+        let version = version.and_then(|it| it.parse().ok()).unwrap_or(u64::MAX);
+        let may_be_stored = |edit: &Edit| edit.version + u64::from(edit.is_reviewed()) <= version;
+
+        let mut changed = Vec::new();
+        for (position, edit) in self.edits.iter().enumerate() {
+            let later = &self.edits[position + 1..];
+            let is_last = |field: &&EditedField| !later.iter().any(|it| it.overlaps(field));
+            if may_be_stored(edit) && !edit.is_reviewed() {
+                let fields = edit.fields.iter().filter(is_last);
+                changed.extend(fields.filter(|it| !it.is_live_in(live)).cloned());
+            }
+        }
+        changed.iter().for_each(|field| self.lose(field));
+
+        let lost = Vec::from_iter(self.edits.iter().flat_map(|edit| edit.lost.clone()));
+        let has_old_value = |field: &EditedField| {
+            let mut same = lost.iter().filter(|other| other.path == field.path);
+            same.any(|other| other.is_reverted_in(live))
+        };
+        let is_last_value = |field: &EditedField| {
+            let last = lost.iter().rfind(|other| other.path.overlaps(&field.path));
+            last.is_some_and(|last| last.is_live_in(live))
+        };
+        let (mut is_news, mut is_replaced) = (false, false);
+        for edit in &mut self.edits {
+            // Our own commit may have merged the edit with a colleague's.
+            let is_reached = edit.is_reached();
+            let is_reverted = edit
+                .lost
+                .iter()
+                .any(|field| !is_last_value(field) && (!is_reached || has_old_value(field)));
+            let is_new = is_reverted && !edit.is_reverted;
+            is_replaced |=
+                is_new && edit.commit().is_none() && !edit.lost.iter().all(has_old_value);
+            is_news |= is_new;
+            edit.is_reverted = is_reverted;
+        }
+        self.notices.extend(is_news.then_some(Notice::Reverted));
+        is_replaced
+    }
+
+    /// Lets time pass. Returns whether the deadline has just passed.
+    pub(super) fn advance(&mut self, now: Millis, timeout: Millis) -> bool {
+        self.end(|edit| edit.is_overdue(now));
+        self.edits.retain(|edit| !edit.is_over());
+
+        let is_due = self.first_kept_at.is_some_and(|at| at + timeout <= now);
+        let expires = is_due && timeout > 0 && self.is_protected();
+        if is_due || timeout == 0 {
+            self.release();
+        }
+        self.is_expired = (self.is_expired || expires) && self.has_fields();
+        if !self.is_protected() && !self.is_expired {
+            self.first_kept_at = None;
+        }
+        expires
+    }
+
+    /// Gives the unpushed edits the time to be reported again.
+    pub(super) fn restore(&mut self, now: Millis) {
+        for edit in &mut self.edits {
+            match &mut edit.stage {
+                Stage::Reviewed { until } => *until = now + RECOVERY_TIMEOUT,
+                Stage::Pending { until } => *until = Some(now + RECOVERY_TIMEOUT),
+                Stage::Proposed(..) | Stage::Pushed { .. } | Stage::Landed(_) => {}
+            }
+        }
+    }
+
+    /// Lets the applier revert every edit. Git has those that have landed, so they need no run.
+    fn release(&mut self) {
+        let protected = self.edits.iter().filter(|edit| edit.is_protected());
+        let unlanded = protected.filter(|edit| edit.landed().is_none());
+        if let Some(kept_at) = unlanded.filter_map(Edit::kept_at).max() {
+            self.request_repair(Some(kept_at));
+        }
+        self.edits
+            .iter_mut()
+            .for_each(|edit| edit.is_released = true);
+    }
+
+    /// Removes edits that get no commit. A later edit of the same field then stands against the value that Git has.
+    fn end(&mut self, is_ended: impl Fn(&Edit) -> bool) {
+        while let Some(position) = self.edits.iter().position(&is_ended) {
+            let edit = self.edits.remove(position);
+            if edit.is_protected() && edit.kept.is_some() {
+                self.request_repair(edit.kept_at());
+            }
+            let was_stored = !edit.is_reviewed();
+            for field in edit.fields.into_iter().rev().filter(|_| was_stored) {
+                if let Some(heir) = self.edits[position..]
+                    .iter_mut()
+                    .find(|it| it.overlaps(&field))
+                {
+                    heir.fields.insert(0, field);
+                }
+            }
+        }
+    }
+
+    fn lose(&mut self, field: &EditedField) {
+        self.edits.iter_mut().for_each(|edit| edit.lose(field));
+        self.is_expired = false;
+    }
+
+    fn request_repair(&mut self, stale_until: Option<Millis>) {
+        let repair = self.repair.get_or_insert(Repair { stale_until });
+        repair.stale_until = repair.stale_until.max(stale_until);
+    }
+
+    fn limit_edits(&mut self) {
+        if self.edits.len() > MAX_EDITS {
+            let oldest = self.edits.remove(0);
+            let next = &mut self.edits[0];
+            if oldest.is_protected() {
+                let later = std::mem::replace(&mut next.fields, oldest.fields);
+                EditedField::join(&mut next.fields, later);
+                next.kept = next.kept.take().or(oldest.kept);
+            }
+        }
+    }
+}
+
+fn pushed(commit: Commit, is_merged: bool) -> Stage {
+    Stage::Pushed {
+        commit,
+        is_merged,
+        is_being_read: false,
+    }
+}

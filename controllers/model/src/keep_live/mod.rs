@@ -1,0 +1,162 @@
+//! The rule of `spec.keepLive`: if an applier's update would bring back a value that a pending edit replaced, the field
+//! keeps its live value, list position and managers. Everything else in that update passes.
+//!
+//! [`keep`] is that rule. [`edited`] records the fields of an edit, and [`scope`] says whose writes of which types it
+//! concerns. How long an edit is pending is decided elsewhere.
+
+mod edited;
+mod scope;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+pub use self::edited::EditedField;
+use self::edited::abridged;
+pub use self::scope::{Requester, applier_condition, is_protectable};
+use crate::fields::{FieldPath, copies_other_fields, copy_fields, copy_managers};
+
+/// An update that the API server is about to store, or to try.
+#[derive(Clone, Copy)]
+pub struct Update<'a> {
+    pub requester: Requester<'a>,
+    pub live: &'a Value,
+    pub written: &'a Value,
+}
+
+/// An edit that the applier's run may lack.
+#[derive(Debug, Clone, Copy)]
+pub struct PendingEdit<'a> {
+    pub fields: &'a [EditedField],
+    /// Whether Git has had the values that it replaced, as opposed to only the cluster.
+    pub replaces_git: bool,
+}
+
+/// An update with the edited fields kept. Not `Debug`, because it has the object.
+pub struct Kept {
+    pub object: Value,
+    /// The positions of the edits that the update would have reverted. Empty if only managers were kept.
+    pub edits: BTreeSet<usize>,
+}
+
+/// Returns what to store instead of an update, or `None` if it passes as it is. `edits` are oldest first.
+pub fn keep(update: Update<'_>, edits: &[PendingEdit<'_>]) -> Option<Kept> {
+    let Update { live, written, .. } = update;
+    let is_paused = live.as_object().is_some_and(crate::pause::has_label);
+    if edits.is_empty() || is_paused || !update.requester.is_applier() {
+        return None;
+    }
+
+    let history = History::of(live, edits);
+    let edited = Vec::from_iter(
+        outermost_fields(edits)
+            .into_iter()
+            .filter(|field| history.is_still_edited(field)),
+    );
+    let mut reverts = Vec::from_iter(
+        edited
+            .iter()
+            .filter_map(|field| Some((field.clone(), history.restored_by(written, field)?))),
+    );
+    // The update removes what surrounds such a field, and that removal is none of ours.
+    let candidates = Vec::from_iter(reverts.iter().map(|(field, _)| field.clone()));
+    reverts.retain(|(field, _)| !copies_other_fields(written, live, field, &candidates));
+
+    let mut object = written.clone();
+    let mut reverted_edits = BTreeSet::new();
+    for (field, first_edit) in &reverts {
+        copy_fields(&mut object, live, std::slice::from_ref(field));
+        let changes_field = |position: &usize| {
+            let mut own = edits[*position].fields.iter();
+            own.any(|own| own.path.overlaps(field))
+        };
+        reverted_edits.extend((*first_edit..edits.len()).filter(changes_field));
+    }
+
+    // Flux takes over kubectl's fields before it applies. Without its managers, an added field would have no owner.
+    for field in &edited {
+        if field.get(&object) == field.get(live) {
+            copy_managers(&mut object, live, field);
+        }
+    }
+    if !reverts.is_empty() && differs_only_in_managers(&object, live) {
+        object.clone_from(live);
+    }
+
+    (object != *written).then_some(Kept {
+        object,
+        edits: reverted_edits,
+    })
+}
+
+/// The states that the live object had around each pending edit, as far as their fields go.
+struct History<'a> {
+    edits: &'a [PendingEdit<'a>],
+    live: Value,
+    before: Vec<Value>,
+    after: Vec<Value>,
+}
+
+impl<'a> History<'a> {
+    fn of(live: &Value, edits: &'a [PendingEdit<'a>]) -> Self {
+        let live = abridged(live);
+        let mut state = live.clone();
+        let mut before = Vec::new();
+        for edit in edits.iter().rev() {
+            edit.fields.iter().rev().for_each(|it| it.undo(&mut state));
+            before.push(state.clone());
+        }
+        before.reverse();
+
+        let mut after = Vec::new();
+        for edit in edits {
+            edit.fields.iter().for_each(|it| it.redo(&mut state));
+            after.push(state.clone());
+        }
+        Self {
+            edits,
+            live,
+            before,
+            after,
+        }
+    }
+
+    /// Returns whether the live value is from one of the edits. The last of them may never have been stored.
+    fn is_still_edited(&self, field: &FieldPath) -> bool {
+        let live = field.get(&self.live);
+        self.after.iter().any(|state| field.get(state) == live)
+    }
+
+    /// Returns the position of the edit before which Git had the value that an update brings back.
+    fn restored_by(&self, written: &Value, field: &FieldPath) -> Option<usize> {
+        let wanted = field.get(written).map(abridged);
+        if wanted.as_ref() == field.get(&self.live) {
+            return None;
+        }
+        (0..self.edits.len()).rev().find(|position| {
+            self.edits[*position].replaces_git
+                && field.get(&self.before[*position]) == wanted.as_ref()
+        })
+    }
+}
+
+/// A field that was edited as a whole, such as an added variable, is compared as a whole.
+fn outermost_fields(edits: &[PendingEdit<'_>]) -> Vec<FieldPath> {
+    let all = edits.iter().flat_map(|edit| edit.fields);
+    let mut outermost: Vec<FieldPath> = Vec::new();
+    for path in BTreeSet::from_iter(all.map(|field| &field.path)) {
+        if outermost.last().is_none_or(|last| !path.starts_with(last)) {
+            outermost.push(path.clone());
+        }
+    }
+    outermost
+}
+
+fn differs_only_in_managers(object: &Value, live: &Value) -> bool {
+    let mut object = object.clone();
+    let managers = FieldPath::of_keys(&["metadata", "managedFields"]);
+    copy_fields(&mut object, live, &[managers]);
+    object == *live
+}

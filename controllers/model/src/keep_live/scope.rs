@@ -1,0 +1,61 @@
+//! Whose writes of which types the mutating webhook may change. The chart's policy pins the same limits.
+
+use serde_json::json;
+
+use crate::resource::TypeId;
+
+const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
+/// The group of an applier that runs with an administrator's certificate.
+const MASTERS: &str = "system:masters";
+/// How the name of Argo CD's controller ends. Its Replace names no field manager.
+const ARGO_CD: &str = "argocd-application-controller";
+const MANAGERS: [&str; 3] = [
+    "kustomize-controller",
+    "helm-controller",
+    "argocd-controller",
+];
+
+/// Who sends a write.
+#[derive(Debug, Clone, Copy)]
+pub struct Requester<'a> {
+    pub username: &'a str,
+    pub groups: &'a [String],
+    /// Empty if the request names none.
+    pub field_manager: &'a str,
+}
+
+impl Requester<'_> {
+    /// A field manager alone proves nothing, because anybody can name one.
+    pub fn is_applier(self) -> bool {
+        let is_service_account = self.username.starts_with(SERVICE_ACCOUNT);
+        let is_master = self.groups.iter().any(|group| group == MASTERS);
+        (is_service_account && self.username.ends_with(ARGO_CD))
+            || ((is_service_account || is_master) && MANAGERS.contains(&self.field_manager))
+    }
+}
+
+/// Returns [`Requester::is_applier`] as a match condition of a webhook.
+pub fn applier_condition() -> String {
+    let is_service_account =
+        format!(r#"request.userInfo.username.startsWith("{SERVICE_ACCOUNT}")"#);
+    let is_argo_cd = format!(r#"request.userInfo.username.endsWith("{ARGO_CD}")"#);
+    let is_master = format!(r#""{MASTERS}" in request.userInfo.groups"#);
+    let has_manager = format!(
+        "has(request.options.fieldManager) && request.options.fieldManager in {}",
+        json!(MANAGERS)
+    );
+    format!(
+        "({is_service_account} && {is_argo_cd}) || (({is_service_account} || {is_master}) && {has_manager})"
+    )
+}
+
+/// Returns whether objects of a namespaced type can be protected. The others decide who may do what, or what is deployed.
+pub fn is_protectable(type_id: &TypeId) -> bool {
+    match (&*type_id.group, &*type_id.resource) {
+        ("helm.toolkit.fluxcd.io", "helmreleases") => true,
+        ("", "secrets")
+        | ("rbac.authorization.k8s.io" | "fluxcd.controlplane.io", _)
+        | ("argoproj.io", "applications" | "applicationsets" | "appprojects") => false,
+        (group, _) => !group.ends_with("fluxcd.io") && !group.ends_with("configbutler.ai"),
+    }
+}

@@ -1,0 +1,92 @@
+//! What Git says about an edited field wins: a revert of our commit, a colleague's value, and a release that the edit
+//! would make invalid.
+
+use anyhow::Result;
+
+use super::{ROUTES, named};
+use crate::suite_company::site::Site;
+
+/// Reverts each push of the operator before anybody can fetch it.
+const REVERTING_HOOK: &str = r#"#!/bin/sh
+read old new ref
+test "$(git log -1 --format=%cn $new)" = 'GitOps Reverser' || exit 0
+git update-ref $ref $(git -c user.name=Colleague -c user.email=colleague@example.com commit-tree $old^{tree} -p $new -m Revert)
+"#;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Timing {
+    Before,
+    With,
+    After,
+}
+
+pub(super) fn a_revert_wins_before_with_and_after_the_fetch(site: &Site) -> Result<()> {
+    let (routes, repository) = (ROUTES.map(named), &site.company.remote.repository);
+    site.configure("10m", "2s")?;
+
+    for (timing, count) in [(Timing::Before, 4), (Timing::With, 5), (Timing::After, 6)] {
+        let before = site.tip()?;
+        if timing == Timing::Before {
+            repository.install_hook("post-receive", REVERTING_HOOK)?;
+        }
+        site.scale_all(&routes, count)?;
+        site.wait_for_pushes()?;
+
+        match timing {
+            Timing::Before => repository.remove_hook("post-receive")?,
+            Timing::With => site.poll()?,
+            Timing::After => {
+                site.deploy(&[])?;
+                site.wait_for_no_holds()?;
+            }
+        }
+        if timing != Timing::Before {
+            site.company
+                .push(&format!("git revert --no-commit {before}..HEAD"))?;
+        }
+        site.poll()?;
+        // Nothing but a request makes Helm read a ConfigMap again, once our commit is deployed.
+        if timing != Timing::Before {
+            site.deploy(&[named("values-file")])?;
+        }
+        site.wait_for_replicas(&routes, 3)?;
+        site.wait_for_no_holds()?;
+    }
+    Ok(())
+}
+
+pub(super) fn a_colleagues_commit_of_the_same_field_wins(site: &Site) -> Result<()> {
+    let plain = named("plain");
+    site.configure("10m", "10m")?;
+    site.scale(plain, 9)?;
+    site.company
+        .push("sed -i 's/replicas: .*/replicas: 2/' apps/plain/production/web.yaml")?;
+    site.poll()?;
+    site.wait_for_replicas(&[plain], 2)?;
+    site.wait_to_tell(plain, "reverted, waits")?;
+
+    site.close_windows(&[plain])?;
+    site.wait_for_pushes()?;
+    site.company.assert_unwritten("replicas: 9")
+}
+
+pub(super) fn a_release_that_is_invalid_with_a_fix_ends_its_protection(site: &Site) -> Result<()> {
+    let (outage, file) = (named("outage"), "apps/outage/production/web.yaml");
+    site.configure("10m", "10m")?;
+    site.company.push(&format!(
+        "printf '          resources:\\n            requests: {{memory: 128Mi}}\\n' >> {file}"
+    ))?;
+    site.deploy(&[])?;
+
+    let fix = "kubectl set resources deploy/web --requests=memory=512Mi";
+    site.run(outage, Some(&outage.editor()), fix)?;
+    site.company.push(&format!(
+        "echo '            limits: {{memory: 256Mi}}' >> {file}"
+    ))?;
+    site.poll()?;
+    site.company.wait_for(
+        "kubectl get deploy/web -n outage -o jsonpath='{..resources.*.memory}' | tr ' ' '\\n' | sort | xargs",
+        "128Mi 256Mi",
+    )?;
+    site.wait_for_event("EditUnprotected")
+}
