@@ -103,10 +103,8 @@ impl WebhookKeeper {
     /// Runs until it is dropped. The entries then stay, for the next leader.
     pub async fn run(self) -> Infallible {
         let own = Config::default().fields(&format!("metadata.name={}", self.name));
-        let mut edits = futures::stream::select(
-            changed_names::<ValidatingWebhookConfiguration>(&self.client, own.clone()),
-            changed_names::<MutatingWebhookConfiguration>(&self.client, own),
-        );
+        // The mutating one is left to the periodic reconcile, because the operator may have no right to watch it.
+        let mut edits = changed_names::<ValidatingWebhookConfiguration>(&self.client, own);
         let mut definitions =
             changed_names::<CustomResourceDefinition>(&self.client, Config::default());
         let mut watched = self.source.watched();

@@ -90,13 +90,15 @@ rules:
   {{- with include "gitops-reverser.admissionWebhook" . }}
   # Without create, so that the operator cannot bring the configuration back after an uninstall.
   - apiGroups: [admissionregistration.k8s.io]
-    resources:
-      - validatingwebhookconfigurations
-      {{- if include "gitops-reverser.keepLiveWebhook" $ }}
-      - mutatingwebhookconfigurations
-      {{- end }}
+    resources: [validatingwebhookconfigurations]
     resourceNames: [{{ . }}]
     verbs: [get, list, watch, update]
+  {{- end }}
+  {{- with include "gitops-reverser.keepLiveWebhook" . }}
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [mutatingwebhookconfigurations]
+    resourceNames: [{{ . }}]
+    verbs: [get, update]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

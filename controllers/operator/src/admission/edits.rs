@@ -76,17 +76,25 @@ impl Reviewer {
             return None;
         }
 
-        let coverage = self.source.coverage().borrow().clone();
+        let coverage = self.source.coverage();
         let (applier, mut fields) = match write.sub_resource.as_str() {
             // If the object is paused, its outcome ends the edit at once.
-            "scale" => (None, vec![scaled_field(&coverage, &served, states)?]),
+            "scale" => (
+                None,
+                vec![scaled_field(&coverage.borrow(), &served, states)],
+            ),
             _ => changed_fields(mirror, &served, states)?,
         };
         // Their values must not be stored, and only a namespaced object can be read again.
         if served.sensitive || object.namespace.is_none() {
             fields.clear();
         }
-        let is_protected = coverage.protection_status() == WebhookStatus::Received
+        // A new leader has not checked the webhook yet, and its entry is still there.
+        let has_webhook = !matches!(
+            coverage.borrow().protection_status(),
+            WebhookStatus::NotRegistered(_)
+        );
+        let is_protected = has_webhook
             && is_protectable(&object.type_id)
             && object
                 .namespace
@@ -126,21 +134,13 @@ fn changed_fields(
     Some((old.applier().cloned(), fields))
 }
 
-fn scaled_field(
-    coverage: &Coverage,
-    served: &ServedType,
-    states: States<'_>,
-) -> Option<EditedField> {
-    let path = coverage.replicas_path(&served.type_id, &served.version)?;
+fn scaled_field(coverage: &Coverage, served: &ServedType, states: States<'_>) -> EditedField {
+    let path = coverage.replicas_path(&served.type_id, &served.version);
     let keys = Vec::from_iter(path.split('.').skip(1));
     // A Scale omits a count of zero.
     let [old, new] = states.map(|scale| {
         let count = scale.get("spec").and_then(|spec| spec["replicas"].as_i64());
         Value::from(count.unwrap_or(0))
     });
-    Some(EditedField::new(
-        FieldPath::of_keys(&keys),
-        Some(&old),
-        Some(&new),
-    ))
+    EditedField::new(FieldPath::of_keys(&keys), Some(&old), Some(&new))
 }

@@ -79,7 +79,7 @@ impl Jobs {
                 }
             }
             Effect::ReadPullRequest => self.notify_writer(target, BranchMessage::Refresh).await,
-            Effect::Fetch(order) => self.fetch(target, &order, Instant::now()).await,
+            Effect::Fetch(order) => self.fetch(target, &settings, &order).await,
             Effect::RequestRun { applier, is_forced } => {
                 self.request_run(target, &api, &applier, is_forced).await;
             }
@@ -91,11 +91,9 @@ impl Jobs {
         }
     }
 
-    pub(super) async fn fetch(&self, target: &TargetKey, order: &FetchOrder, ordered_at: Instant) {
-        let Some(settings) = self.settings(target) else {
-            return;
-        };
+    async fn fetch(&self, target: &TargetKey, settings: &Settings, order: &FetchOrder) {
         let api = Api(settings.client.clone());
+        let waited = Duration::from_millis(self.shared.now().saturating_sub(order.landed_at));
         let fetch = Fetch {
             api: api.clone(),
             repository: settings.repository.clone(),
@@ -103,11 +101,13 @@ impl Jobs {
             earlier: order.earlier.clone(),
             values_files: order.values_files.clone(),
             landed_at: order.landed_at,
-            started: ordered_at,
-            limit: self.limit_of(&settings),
+            started: Instant::now()
+                .checked_sub(waited)
+                .unwrap_or_else(Instant::now),
+            limit: self.limit_of(settings),
         };
         let deliver = || async {
-            let Some((applier, object)) = find(&settings, &order.applier).await? else {
+            let Some((applier, object)) = find(settings, &order.applier).await? else {
                 return Ok(None);
             };
             Ok(Some((fetch.deliver(&applier, &object).await?, applier)))
@@ -135,7 +135,7 @@ impl Jobs {
             }
             // The condition shows it.
             Err(failure) if failure.refusal().is_some() => {
-                self.count(target, Counted::RequestFailed)
+                self.count(target, Counted::RequestFailed);
             }
             Err(failure) => self.warn_of_request(
                 target,

@@ -37,8 +37,8 @@ pub struct Keeper {
     log: ChangeLog,
     news: mpsc::UnboundedReceiver<News>,
     running: JoinSet<Done>,
-    /// The appliers with a running fetch, each with the order that follows it, and since when that waits.
-    fetches: BTreeMap<FetchKey, Option<(FetchOrder, Instant)>>,
+    /// The appliers with a running fetch, each with the order that follows it.
+    fetches: BTreeMap<FetchKey, Option<FetchOrder>>,
     /// What the change log was last told.
     liveness: BTreeMap<(TargetKey, RowKey), Liveness>,
     /// What the store is known to have. A new one counts as empty, so that an idle operator writes none.
@@ -175,19 +175,16 @@ impl Keeper {
     fn order_fetch(&mut self, target: TargetKey, order: FetchOrder) {
         let key = (target, order.applier.clone());
         match self.fetches.get_mut(&key) {
-            Some(next) => {
-                let earlier = next.take().map(|(earlier, _)| earlier);
-                *next = Some((order.joined(earlier), Instant::now()));
-            }
-            None => self.start_fetch(key, order, Instant::now()),
+            Some(next) => *next = Some(order.joined(next.take())),
+            None => self.start_fetch(key, order),
         }
     }
 
-    fn start_fetch(&mut self, key: FetchKey, order: FetchOrder, ordered_at: Instant) {
+    fn start_fetch(&mut self, key: FetchKey, order: FetchOrder) {
         self.fetches.insert(key.clone(), None);
         let jobs = self.jobs.clone();
         self.running.spawn(async move {
-            jobs.fetch(&key.0, &order, ordered_at).await;
+            jobs.carry_out(&key.0, Effect::Fetch(order)).await;
             Done::Fetch(key)
         });
     }
@@ -224,8 +221,8 @@ impl Keeper {
     async fn finish(&mut self, ended: Result<Done, JoinError>) {
         match ended {
             Ok(Done::Fetch(key)) => {
-                if let Some((order, ordered_at)) = self.fetches.remove(&key).flatten() {
-                    self.start_fetch(key, order, ordered_at);
+                if let Some(order) = self.fetches.remove(&key).flatten() {
+                    self.start_fetch(key, order);
                 }
             }
             Ok(Done::Save(encoded, result)) => self.finish_save(encoded, result).await,

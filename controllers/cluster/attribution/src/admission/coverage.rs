@@ -65,11 +65,12 @@ impl Coverage {
         }
     }
 
-    /// Returns the path of the replica count of a type, if it has `scale`.
-    pub fn replicas_path(&self, type_id: &TypeId, version: &str) -> Option<&str> {
+    /// Returns the path of the replica count of a type with `scale`, or the usual one while that is not known.
+    pub fn replicas_path(&self, type_id: &TypeId, version: &str) -> &str {
         let mut rules = self.rules.iter().flatten();
-        let (_, rule) = rules.find(|(it, _)| it.type_id == *type_id && it.version == version)?;
-        rule.replicas_path.as_deref()
+        let rule = rules.find(|(it, _)| it.type_id == *type_id && it.version == version);
+        rule.and_then(|(_, rule)| rule.replicas_path.as_deref())
+            .unwrap_or(".spec.replicas")
     }
 
     pub(super) fn rule(&self, watched: &Watched) -> Option<&Rule> {

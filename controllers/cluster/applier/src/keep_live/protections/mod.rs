@@ -149,7 +149,7 @@ pub struct Hold {
 #[derive(Debug, Default)]
 pub(super) struct Protections {
     targets: BTreeMap<TargetKey, Target>,
-    /// The last known run of each applier, and when that was known.
+    /// The last known run of each applier that is read, and when that was known.
     runs: BTreeMap<ApplierOwner, (Run, Millis)>,
     effects: Vec<(TargetKey, Effect)>,
 }
@@ -370,6 +370,12 @@ impl Protections {
                 self.effects.extend(effects.map(|it| (key.clone(), it)));
             }
         }
+        let is_read = |applier: &ApplierOwner| {
+            self.targets
+                .values()
+                .any(|it| it.reads.contains_key(applier))
+        };
+        self.runs.retain(|applier, _| is_read(applier));
         std::mem::take(&mut self.effects)
     }
 
