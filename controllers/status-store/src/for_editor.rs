@@ -62,7 +62,7 @@ fn texts(reason: &str) -> (&'static str, &'static str) {
         "NotApplied" => ("it is in Git, and applying that did not bring it back", "ask an administrator whether the applier overrides it"),
         "BuildFailed" | "UnreadableFile" | "AppliersUnknown" => ("the application's files cannot be built or read at the moment", "repair them in Git"),
         "PushRefused" => ("the Git host refuses the commit", ASK),
-        "PushFailing" => ("the operator cannot push at the moment, and the applier may revert the edit until it can", "ask an administrator to run kubectl reverser status"),
+        "PushFailing" => ("the operator cannot push at the moment; unless the edit is kept live, the applier may revert it meanwhile", "ask an administrator to run kubectl reverser status"),
         "WriterStopped" => ("the operator stopped before it confirmed the push", "check again in a minute"),
         _ => ("the operator cannot write it", ASK),
     }

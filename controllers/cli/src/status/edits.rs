@@ -140,9 +140,9 @@ impl Edit {
         }
     }
 
-    /// Returns whether it is missing from the cluster, and not because a deployed commit has taken it back.
+    /// Returns whether it is missing from the cluster while Git does not have it yet.
     pub(super) fn awaits_return(&self) -> bool {
-        self.reverted && !self.deployed
+        self.reverted && ["Pending", "Proposed"].contains(&self.state.as_str())
     }
 
     /// Returns what an editor has to know about its protection.
@@ -158,13 +158,12 @@ impl Edit {
     }
 
     pub(super) fn result(&self) -> String {
-        match (self.reverted, self.deployed) {
-            (true, true) => format!(
-                "committed as {:.7}, no longer live",
-                self.commit.as_deref().unwrap_or_default()
-            ),
-            (true, false) => format!("reverted, {}", self.result_in_git()),
-            (false, _) => self.result_in_git(),
+        if self.awaits_return() {
+            format!("reverted, {}", self.result_in_git())
+        } else if self.reverted && self.state == "Pushed" {
+            format!("not live, {}", self.result_in_git())
+        } else {
+            self.result_in_git()
         }
     }
 
@@ -173,7 +172,7 @@ impl Edit {
         match (self.state.as_str(), &self.pull_request_url) {
             ("Pending", _) if self.reason.is_some() => "waits".to_owned(),
             ("Pending", _) => "waits for its push".to_owned(),
-            ("Pushed", _) if self.deployed => format!("deployed from {commit}"),
+            ("Pushed", _) if self.deployed && !self.reverted => format!("deployed from {commit}"),
             ("Pushed", Some(url)) => format!("merged: {url}"),
             ("Pushed", None) => format!("committed as {commit}"),
             ("Proposed", Some(url)) => format!("waits for review: {url}"),

@@ -169,7 +169,7 @@ fn has_new_source(application: &Value, index: Option<usize>) -> bool {
     })
 }
 
-fn argocd_entry(resource: &Value) -> String {
+pub(crate) fn argocd_entry(resource: &Value) -> String {
     let [group, kind, namespace, name] =
         ["group", "kind", "namespace", "name"].map(|key| part(resource, key));
     Inventory::entry(group, kind, namespace, name)

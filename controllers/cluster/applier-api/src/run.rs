@@ -4,7 +4,7 @@ use deployed::spec::argocd::Application;
 use deployed::spec::first;
 use deployed::spec::flux_helm::HelmRelease;
 use model::observation::Inventory;
-use model::{ApplierOwner, CommitId, FolderPath, Millis, RepoPath, ResourceId, TypeId};
+use model::{ApplierOwner, CommitId, FolderPath, Millis, Namespace, RepoPath, ResourceId, TypeId};
 use serde_json::Value;
 
 use crate::client::{APPLICATION, HELM_RELEASE, KUSTOMIZATION, Reference, Resource, items, text};
@@ -32,11 +32,20 @@ pub struct Status {
     pub is_idle: bool,
     /// Whether Argo CD finds the cluster equal to Git.
     pub is_synced: bool,
-    /// The applier's message, if its last attempt to write an object has failed.
-    pub failure: Option<String>,
+    /// Which objects its last run could not write.
+    pub failure: Option<Failure>,
     /// Set for a HelmRelease whose runs write nothing unless they upgrade it: when the last upgrade began.
     pub upgraded_at: Option<Millis>,
     pub objects: Objects,
+}
+
+/// What an applier says about the objects that it could not write.
+#[derive(Debug, Clone)]
+pub enum Failure {
+    Objects(Inventory),
+    /// Flux and Helm name them only in their text.
+    Kustomization(String),
+    Helm(String),
 }
 
 /// The objects that an applier writes.
@@ -141,17 +150,34 @@ impl Status {
                 false => is_flux_idle() || (has_failed && progress(object).is_none()),
             },
             is_synced: is_application && status["sync"]["status"] == "Synced",
-            failure: failure(applier.resource, object).map(str::to_owned),
+            failure: failure(applier.resource, object),
             upgraded_at: upgraded_at(object).filter(|_| applier.resource == HELM_RELEASE),
             objects: Objects::of(applier.resource, object),
         }
     }
 
-    /// Returns whether the failure is about an object of this name. Flux and Helm say that only in their text.
-    pub fn has_failed_on(&self, id: &ResourceId) -> bool {
-        let is_separator = |letter: char| !letter.is_alphanumeric() && !"-.".contains(letter);
-        let mut words = self.failure.iter().flat_map(|it| it.split(is_separator));
-        words.any(|word| word == id.name.as_str())
+    /// Returns whether a write of this object has failed. A workload that does not become ready is no such failure.
+    pub fn has_failed_on(&self, id: &ResourceId, kind: &str) -> bool {
+        let (namespace, name) = (
+            id.namespace.as_ref().map_or("", Namespace::as_str),
+            &id.name,
+        );
+        match &self.failure {
+            None => false,
+            Some(Failure::Objects(objects)) => objects.contains(id, kind),
+            Some(Failure::Kustomization(text)) => {
+                text.contains(&format!("{kind}/{namespace}/{name} "))
+            }
+            Some(Failure::Helm(text)) => {
+                let is_patch = text.contains(&format!("\"{name}\" with kind {kind}:"));
+                // A server-side apply prints `NAMESPACE/NAME VERSION, Kind=KIND`.
+                let object = format!("{namespace}/{name} ");
+                let mut applies = text.split(&object).skip(1);
+                let has_kind =
+                    |rest: &str| rest.split([' ', ':']).nth(1) == Some(&format!("Kind={kind}"));
+                is_patch || applies.any(has_kind)
+            }
+        }
     }
 
     /// Returns whether it writes an object. Anybody can label an object, so its mark alone never suffices.
@@ -205,13 +231,14 @@ fn revision_of_kustomization(kustomization: &Value) -> Option<CommitId> {
 }
 
 /// Neither a source that cannot be read nor a failed health check counts.
-fn failure(resource: Resource, applier: &Value) -> Option<&str> {
+fn failure(resource: Resource, applier: &Value) -> Option<Failure> {
     let status = &applier["status"];
     if resource == APPLICATION {
-        let state = &status["operationState"];
-        let has_failed = ["Failed", "Error"].iter().any(|it| state["phase"] == *it)
-            || (state["phase"] == "Running" && state["retryCount"].as_u64() > Some(0));
-        return text(&state["message"]).filter(|_| has_failed);
+        let results = items(&status["operationState"]["syncResult"]["resources"]);
+        let failed = results.filter(|result| result["status"] == "SyncFailed");
+        return Some(Failure::Objects(
+            failed.map(describe::argocd_entry).collect(),
+        ));
     }
     let is_failure = |condition: &&Value| {
         condition["status"] == "False"
@@ -220,7 +247,11 @@ fn failure(resource: Resource, applier: &Value) -> Option<&str> {
                 .any(|reason| condition["reason"] == *reason)
     };
     let failed = items(&status["conditions"]).find(is_failure);
-    text(&failed.filter(|_| progress(applier).is_none())?["message"])
+    let message = text(&failed.filter(|_| progress(applier).is_none())?["message"])?.to_owned();
+    Some(match resource {
+        HELM_RELEASE => Failure::Helm(message),
+        _ => Failure::Kustomization(message),
+    })
 }
 
 fn upgraded_at(release: &Value) -> Option<Millis> {
@@ -232,7 +263,7 @@ fn upgraded_at(release: &Value) -> Option<Millis> {
 
 #[cfg(test)]
 mod tests {
-    use model::{Namespace, ObjectName};
+    use model::ObjectName;
     use serde_json::json;
 
     use super::*;
@@ -319,33 +350,41 @@ mod tests {
 
     #[test]
     fn only_a_failed_write_of_the_object_itself_counts() {
-        for (reason, message, expected) in [
-            (
-                "ReconciliationFailed",
-                "ConfigMap/shop/settings dry-run failed",
-                true,
-            ),
-            ("UpgradeFailed", r#"ConfigMap "settings" is invalid"#, true),
-            (
-                "ReconciliationFailed",
-                "ConfigMap/shop/settings-2 dry-run failed",
-                false,
-            ),
-            (
-                "HealthCheckFailed",
-                "waiting for ConfigMap/shop/settings",
-                false,
-            ),
-        ] {
+        let (run, upgrade) = ("ReconciliationFailed", "UpgradeFailed");
+        #[rustfmt::skip]
+        let cases = [
+            (KUSTOMIZATION, run, "ConfigMap/shop/settings dry-run failed", true),
+            (KUSTOMIZATION, run, "ConfigMap/shop/settings-2 dry-run failed", false),
+            (KUSTOMIZATION, run, "Service/shop/settings dry-run failed", false),
+            (KUSTOMIZATION, "HealthCheckFailed", "waiting for ConfigMap/shop/settings status", false),
+            (HELM_RELEASE, upgrade, r#"cannot patch "settings" with kind ConfigMap: it is invalid"#, true),
+            (HELM_RELEASE, upgrade, "apply failed for object shop/settings /v1, Kind=ConfigMap: it is invalid", true),
+            (HELM_RELEASE, upgrade, "for release shop/settings with chart web: object shop/settings /v1, Kind=Service: no", false),
+            (HELM_RELEASE, upgrade, "for release shop/settings with chart web: waiting for [ConfigMap/shop/settings status: 'InProgress']", false),
+        ];
+        for (resource, reason, message, expected) in cases {
             let ready =
                 json!({"type": "Ready", "status": "False", "reason": reason, "message": message});
-            let status = status_of(KUSTOMIZATION, &json!({"status": {"conditions": [ready]}}));
+            let status = status_of(resource, &json!({"status": {"conditions": [ready]}}));
             assert_eq!(
-                status.has_failed_on(&settings("shop")),
+                status.has_failed_on(&settings("shop"), "ConfigMap"),
                 expected,
                 "{message}"
             );
         }
+
+        let result = |kind, status| json!({"kind": kind, "namespace": "shop", "name": "settings", "status": status});
+        let resources = [
+            result("ConfigMap", "Synced"),
+            result("Service", "SyncFailed"),
+        ];
+        let application =
+            json!({"status": {"operationState": {"syncResult": {"resources": resources}}}});
+        let status = status_of(APPLICATION, &application);
+        assert_eq!(
+            ["ConfigMap", "Service"].map(|kind| status.has_failed_on(&settings("shop"), kind)),
+            [false, true]
+        );
     }
 
     #[test]

@@ -16,7 +16,7 @@ use serde_json::Value;
 pub use self::edited::EditedField;
 use self::edited::abridged;
 pub use self::scope::{Requester, applier_condition, is_protectable};
-use crate::fields::{FieldPath, copies_other_fields, copy_fields, copy_managers};
+use crate::fields::{FieldPath, Ownership, copies_other_fields, copy_fields, copy_managers};
 
 /// An update that the API server is about to store, or to try.
 #[derive(Clone, Copy)]
@@ -37,11 +37,13 @@ pub struct PendingEdit<'a> {
 /// An update with the edited fields kept. Not `Debug`, because it has the object.
 pub struct Kept {
     pub object: Value,
-    /// The positions of the edits that the update would have reverted. Empty if only managers were kept.
+    /// The positions of the edits that the update would have reverted, or taken from their managers.
     pub edits: BTreeSet<usize>,
+    /// The fields whose edited values the applier has set itself, so that Git has them.
+    pub applied: Vec<FieldPath>,
 }
 
-/// Returns what to store instead of an update, or `None` if it passes as it is. `edits` are oldest first.
+/// Returns what to store instead of an update, or `None` if it concerns no edit. `edits` are oldest first.
 pub fn keep(update: Update<'_>, edits: &[PendingEdit<'_>]) -> Option<Kept> {
     let Update { live, written, .. } = update;
     let is_paused = live.as_object().is_some_and(crate::pause::has_label);
@@ -65,18 +67,22 @@ pub fn keep(update: Update<'_>, edits: &[PendingEdit<'_>]) -> Option<Kept> {
     reverts.retain(|(field, _)| !copies_other_fields(written, live, field, &candidates));
 
     let mut object = written.clone();
-    let mut reverted_edits = BTreeSet::new();
-    for (field, first_edit) in &reverts {
+    for (field, _) in &reverts {
         copy_fields(&mut object, live, std::slice::from_ref(field));
-        let changes_field = |position: &usize| {
-            let mut own = edits[*position].fields.iter();
-            own.any(|own| own.path.overlaps(field))
-        };
-        reverted_edits.extend((*first_edit..edits.len()).filter(changes_field));
     }
 
-    // Flux takes over kubectl's fields before it applies. Without its managers, an added field would have no owner.
+    // Flux takes over kubectl's fields before it applies, and then removes those that Git lacks.
+    let (mut taken, mut applied) = (Vec::new(), Vec::new());
+    let owners = [live, written].map(|it| it.as_object().map(Ownership::of).unwrap_or_default());
     for field in &edited {
+        match Claim::of(field, [live, written], &owners) {
+            Some(Claim::Takeover) => taken.push((field.clone(), 0)),
+            Some(Claim::Shared) if history.is_new_value(field) => {
+                applied.push(field.clone());
+                continue;
+            }
+            Some(Claim::Shared) | None => {}
+        }
         if field.get(&object) == field.get(live) {
             copy_managers(&mut object, live, field);
         }
@@ -85,10 +91,45 @@ pub fn keep(update: Update<'_>, edits: &[PendingEdit<'_>]) -> Option<Kept> {
         object.clone_from(live);
     }
 
-    (object != *written).then_some(Kept {
+    let mut kept_edits = BTreeSet::new();
+    for (field, first_edit) in reverts.iter().chain(&taken) {
+        let changes_field = |position: &usize| {
+            let mut own = edits[*position].fields.iter();
+            own.any(|own| own.path.overlaps(field))
+        };
+        kept_edits.extend((*first_edit..edits.len()).filter(changes_field));
+    }
+    (object != *written || !applied.is_empty()).then_some(Kept {
         object,
-        edits: reverted_edits,
+        edits: kept_edits,
+        applied,
     })
+}
+
+/// How an update makes the applier a manager of a field whose value it leaves alone.
+enum Claim {
+    /// In place of the editor.
+    Takeover,
+    /// Beside the editor, as a server-side apply of the same value does.
+    Shared,
+}
+
+impl Claim {
+    fn of(
+        field: &FieldPath,
+        [live, written]: [&Value; 2],
+        [before, after]: &[Ownership; 2],
+    ) -> Option<Self> {
+        let has_same_value = field.get(live).is_some() && field.get(live) == field.get(written);
+        if !has_same_value || before.applier_owns(field) || !after.applier_owns(field) {
+            return None;
+        }
+        let (editors, managers) = (before.managers(field), after.managers(field));
+        match !editors.is_empty() && editors.iter().all(|it| managers.contains(it)) {
+            true => Some(Self::Shared),
+            false => Some(Self::Takeover),
+        }
+    }
 }
 
 /// The states that the live object had around each pending edit, as far as their fields go.
@@ -127,6 +168,13 @@ impl<'a> History<'a> {
     fn is_still_edited(&self, field: &FieldPath) -> bool {
         let live = field.get(&self.live);
         self.after.iter().any(|state| field.get(state) == live)
+    }
+
+    /// Returns whether the live value is none that Git had before one of the edits, as it is after an undo.
+    fn is_new_value(&self, field: &FieldPath) -> bool {
+        let mut states = self.edits.iter().zip(&self.before);
+        states
+            .all(|(edit, before)| !edit.replaces_git || field.get(before) != field.get(&self.live))
     }
 
     /// Returns the position of the edit before which Git had the value that an update brings back.

@@ -143,36 +143,57 @@ fn a_value_that_no_edit_has_set_is_not_kept() {
     assert!(keep(update, &[edit]).is_none());
 }
 
-#[test]
-fn a_takeover_of_kubectls_fields_leaves_the_edited_one_to_kubectl() {
-    let object = |data: Value, managers: &[(&str, Value)]| {
-        let entry = |(manager, keys): &(&str, Value)| json!({"manager": manager, "fieldsV1": {"f:data": keys}});
-        json!({"metadata": {"managedFields": Vec::from_iter(managers.iter().map(entry))}, "data": data})
-    };
-    let data = json!({"a": "1", "added": "1", "old": "1"});
-    let live = object(
-        data.clone(),
-        &[
-            ("flux", json!({"f:a": {}})),
-            ("kubectl", json!({"f:added": {}, "f:old": {}})),
-        ],
-    );
-    let taken = object(
-        data.clone(),
-        &[("flux", json!({"f:a": {}, "f:added": {}, "f:old": {}}))],
-    );
-    let mut git = live.clone();
-    git["data"] = json!({"a": "1", "old": "1"});
+fn managed_by(managers: &[(&str, Value)]) -> Value {
+    let entry =
+        |(manager, keys): &(&str, Value)| json!({"manager": manager, "fieldsV1": {"f:data": keys}});
+    json!({"metadata": {"managedFields": Vec::from_iter(managers.iter().map(entry))}, "data": {"added": "1", "other": "1"}})
+}
 
+/// Returns the result of an update of a ConfigMap's managers, after an edit has added the key `added`.
+fn claimed(managers: &[(&str, Value)]) -> Kept {
+    let added = EditedField::new(
+        FieldPath::of_keys(&["data", "added"]),
+        None,
+        Some(&"1".into()),
+    );
+    let update = Update {
+        requester: FLUX,
+        live: &managed_by(&[("kubectl", json!({"f:added": {}, "f:other": {}}))]),
+        written: &managed_by(managers),
+    };
+    let edit = PendingEdit {
+        fields: &[added],
+        replaces_git: true,
+    };
+    keep(update, &[edit]).unwrap()
+}
+
+#[test]
+fn a_takeover_of_kubectls_fields_counts_as_a_revert_and_leaves_the_edited_one_to_kubectl() {
+    let kept = claimed(&[(
+        "kustomize-controller",
+        json!({"f:added": {}, "f:other": {}}),
+    )]);
+    let managers = [
+        ("kustomize-controller", json!({"f:other": {}})),
+        ("kubectl", json!({"f:added": {}})),
+    ];
     assert_eq!(
-        stored(FLUX, &[(git, true), (live, false)], &taken),
-        object(
-            data,
-            &[
-                ("flux", json!({"f:a": {}, "f:old": {}})),
-                ("kubectl", json!({"f:added": {}}))
-            ]
-        ),
+        (kept.object, kept.edits, kept.applied),
+        (managed_by(&managers), [0].into(), vec![])
+    );
+}
+
+#[test]
+fn an_apply_of_the_edited_value_shows_that_git_has_it() {
+    let managers = [
+        ("kubectl", json!({"f:added": {}, "f:other": {}})),
+        ("kustomize-controller", json!({"f:added": {}})),
+    ];
+    let kept = claimed(&managers);
+    assert_eq!(
+        (kept.object, kept.edits.len(), kept.applied.len()),
+        (managed_by(&managers), 0, 1)
     );
 }
 

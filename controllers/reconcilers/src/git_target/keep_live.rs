@@ -52,7 +52,17 @@ fn try_configure(context: &Context, observed: &observe::Observed) -> Option<Obse
     let is_local = source.spec.secret_ref.is_none() && provider.spec.secret_ref.is_none();
     let namespaces = target_config::grants::granted_appliers(provider, &target.consumer);
 
+    let is_granted = |name: &str| Namespace::new(name).is_ok_and(|name| namespaces.allows(&name));
+    let appliers = observed.findings.appliers.iter();
+    let ungranted = appliers.filter(|(_, found)| {
+        found
+            .applier
+            .as_ref()
+            .is_some_and(|it| !is_granted(&it.namespace))
+    });
+
     let settings = Settings {
+        ungranted: ungranted.map(|(owner, _)| owner.clone()).collect(),
         timeout,
         is_local,
         has_pull_requests: target.branch.as_ref()?.spec.pull_request.is_some(),

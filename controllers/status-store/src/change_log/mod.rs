@@ -74,6 +74,11 @@ impl ChangeLog {
         receiver
     }
 
+    /// Lists a row of an earlier process. It is no news, so no subscriber gets it.
+    pub fn restore(&self, row: Row) {
+        self.0.send_modify(|rows| rows.list(row));
+    }
+
     /// Notes whether the edit of a listed row is still live.
     pub fn set_liveness(&self, target: &TargetKey, row: RowKey, liveness: Option<Liveness>) {
         self.0

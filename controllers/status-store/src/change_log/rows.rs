@@ -114,13 +114,18 @@ impl Row {
             held_by: None,
             edit: Some(EditReport::default()),
         };
-        Some(Self {
+        Some(Self::of_earlier_process(report, None))
+    }
+
+    /// Describes a change that no branch writer of this process reports.
+    pub fn of_earlier_process(report: ChangeReport, proposal: Option<ProposedCommit>) -> Self {
+        Self {
             writer: 0,
             report,
-            proposal: None,
+            proposal,
             is_deployed: false,
             liveness: None,
-        })
+        }
     }
 
     /// Returns the lines that an unwritten edit has changed.
@@ -181,6 +186,10 @@ impl Rows {
     pub(super) fn record(&mut self, row: Row) {
         self.publish(|| News::Change(Box::new(row.clone())));
         publish_edit(self.edit_subscriber.as_ref(), &row);
+        self.list(row);
+    }
+
+    pub(super) fn list(&mut self, row: Row) {
         self.edit(row.report.target.clone(), |rows| rows.record(row));
         self.keep_budget();
     }

@@ -16,7 +16,7 @@ use writer::cycle::Inspection;
 use writer::effect::LiveReference;
 
 use super::metrics::Counted;
-use super::protections::{Effect, FetchOrder, History, Notice};
+use super::protections::{FetchOrder, History, Job, Notice};
 use super::{KeepLive, Refusal, Rights, Settings};
 use crate::{Event, Host};
 
@@ -59,17 +59,17 @@ impl Jobs {
         }
     }
 
-    pub(super) async fn carry_out(&self, target: &TargetKey, effect: Effect) {
+    pub(super) async fn carry_out(&self, target: &TargetKey, job: Job) {
         let Some(settings) = self.settings(target) else {
             return;
         };
         let api = Api(settings.client.clone());
-        match effect {
-            Effect::ReadHistory { commit, is_merged } => {
+        match job {
+            Job::ReadHistory { commit, is_merged } => {
                 self.read_history(target, commit, is_merged).await;
             }
-            Effect::ReadApplier(applier) => self.read_applier(target, &settings, &applier).await,
-            Effect::ReadObject(id, served) => {
+            Job::ReadApplier(applier) => self.read_applier(target, &settings, &applier).await,
+            Job::ReadObject(id, served) => {
                 let read = || async { Ok(self.own.get_object(&served, &id).await?) };
                 if let Ok(live) = persist(REQUEST_TIMEOUT, read).await {
                     self.shared
@@ -78,20 +78,22 @@ impl Jobs {
                         .note_live(target, &id, &live);
                 }
             }
-            Effect::ReadPullRequest => self.notify_writer(target, BranchMessage::Refresh).await,
-            Effect::Fetch(order) => self.fetch(target, &settings, &order).await,
-            Effect::RequestRun { applier, is_forced } => {
+            Job::ReadPullRequest => self.notify_writer(target, BranchMessage::Refresh).await,
+            Job::RequestRun { applier, is_forced } => {
                 self.request_run(target, &api, &applier, is_forced).await;
             }
-            Effect::MarkLate(id) => {
+            Job::MarkLate(id) => {
                 let message = BranchMessage::MarkLate(target.clone(), id);
                 self.notify_writer(target, message).await;
             }
-            Effect::Notify(notice, id, live) => self.notify(target, notice, &id, &live),
+            Job::Notify(notice, id, live) => self.notify(target, notice, &id, &live),
         }
     }
 
-    async fn fetch(&self, target: &TargetKey, settings: &Settings, order: &FetchOrder) {
+    pub(super) async fn fetch(&self, target: &TargetKey, order: &FetchOrder) {
+        let Some(settings) = &self.settings(target) else {
+            return;
+        };
         let api = Api(settings.client.clone());
         let waited = Duration::from_millis(self.shared.now().saturating_sub(order.landed_at));
         let fetch = Fetch {
@@ -255,10 +257,6 @@ impl Jobs {
                 "EditUnprotected",
                 "Flux or Argo CD failed to write the object together with an edit, so the edit is no longer kept live; \
                  it is committed all the same, so take it out of Git if it does not fit the latest release",
-            ),
-            Notice::RolledBack => tell_editor(
-                "EditReverted",
-                "Git no longer has an edit, so the release is upgraded, which reverts it",
             ),
             Notice::RollbackDelayed => {
                 let message = format!(

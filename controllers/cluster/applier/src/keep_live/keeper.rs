@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use applier_api::client::Api;
-use model::{ApplierOwner, Operation, TargetKey};
+use model::{ApplierOwner, TargetKey};
 use status_store::change_log::{ChangeLog, Liveness, News, Row, RowKey, WRITER_STOPPED};
 use status_store::{ChangeState, ChangeSubject};
 use tokio::sync::mpsc;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::jobs::Jobs;
-use super::protections::{Change, Effect, Encoded, FetchOrder, Outcome};
+use super::protections::{Change, Effect, Encoded, FetchOrder, Job, Listing, Outcome};
 use super::{KeepLive, State, Store};
 use crate::Host;
 
@@ -40,7 +40,7 @@ pub struct Keeper {
     /// The appliers with a running fetch, each with the order that follows it.
     fetches: BTreeMap<FetchKey, Option<FetchOrder>>,
     /// What the change log was last told.
-    liveness: BTreeMap<(TargetKey, RowKey), Liveness>,
+    liveness: BTreeMap<(TargetKey, RowKey), Option<Liveness>>,
     /// What the store is known to have. A new one counts as empty, so that an idle operator writes none.
     saved: Option<Encoded>,
     /// `None` while a write runs.
@@ -154,7 +154,9 @@ impl Keeper {
         for (target, effect) in effects {
             match effect {
                 Effect::Fetch(order) => self.order_fetch(target, order),
-                effect => self.spawn(target, effect),
+                // At once, because its liveness follows.
+                Effect::List(row) => self.log.restore(*row),
+                Effect::Job(job) => self.spawn(target, job),
             }
         }
         self.publish_liveness();
@@ -163,10 +165,10 @@ impl Keeper {
         }
     }
 
-    fn spawn(&mut self, target: TargetKey, effect: Effect) {
+    fn spawn(&mut self, target: TargetKey, job: Job) {
         let jobs = self.jobs.clone();
         self.running.spawn(async move {
-            jobs.carry_out(&target, effect).await;
+            jobs.carry_out(&target, job).await;
             Done::Other
         });
     }
@@ -184,7 +186,7 @@ impl Keeper {
         self.fetches.insert(key.clone(), None);
         let jobs = self.jobs.clone();
         self.running.spawn(async move {
-            jobs.carry_out(&key.0, Effect::Fetch(order)).await;
+            jobs.fetch(&key.0, &order).await;
             Done::Fetch(key)
         });
     }
@@ -261,10 +263,16 @@ impl Keeper {
     fn publish_liveness(&mut self) {
         let current = self.shared.state().protections.liveness(self.shared.now());
         let earlier = std::mem::replace(&mut self.liveness, current);
-        for key in earlier.keys().chain(self.liveness.keys()) {
-            let liveness = self.liveness.get(key);
-            if liveness != earlier.get(key) {
-                self.log.set_liveness(&key.0, key.1, liveness.copied());
+        for ((target, row), liveness) in &self.liveness {
+            if earlier.get(&(target.clone(), *row)).copied().flatten() != *liveness {
+                self.log.set_liveness(target, *row, *liveness);
+            }
+        }
+        // An edit that is followed no longer stays reverted.
+        for (key, liveness) in earlier {
+            if matches!(liveness, Some(Liveness::KeptUntil(_))) && !self.liveness.contains_key(&key)
+            {
+                self.log.set_liveness(&key.0, key.1, None);
             }
         }
     }
@@ -315,7 +323,12 @@ fn change_of(row: &Row) -> Option<Change> {
         applier: report.applier.clone(),
         version: report.resource_version.parse().unwrap_or(u64::MAX),
         row: row.key(),
-        is_deletion: *operation == Operation::Delete,
+        listing: Listing {
+            operation: *operation,
+            author: report.author.clone(),
+            fields: report.fields.clone(),
+            at: report.at,
+        },
         outcome,
     })
 }

@@ -21,6 +21,8 @@ pub struct Settings {
     pub has_pull_requests: bool,
     /// The namespaces that `allowedApplierClaims` grants.
     pub namespaces: NamespaceUnion,
+    /// The appliers that are known to be in other namespaces. The mark of an Application may lack its own.
+    pub ungranted: BTreeSet<ApplierOwner>,
     pub repository: RepositoryId,
     /// The appliers' cluster, unless it is the operator's own, and its client.
     pub cluster: Option<KubeProviderKey>,
@@ -41,13 +43,15 @@ impl Settings {
         Namespace::new(namespace).is_ok_and(|namespace| self.namespaces.allows(&namespace))
     }
 
-    /// Returns whether an applier is granted, as far as its mark shows. That of an Application may lack the namespace.
+    /// Returns whether an applier is granted, as far as that is known.
     pub(super) fn may_grant(&self, applier: &ApplierOwner) -> bool {
         match applier {
             ApplierOwner::Flux { namespace, .. } | ApplierOwner::HelmRelease { namespace, .. } => {
                 self.grants(namespace)
             }
-            ApplierOwner::ArgoCd { .. } | ApplierOwner::Manager { .. } => true,
+            ApplierOwner::ArgoCd { .. } | ApplierOwner::Manager { .. } => {
+                !self.ungranted.contains(applier)
+            }
         }
     }
 

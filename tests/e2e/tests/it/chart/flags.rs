@@ -280,6 +280,7 @@ const NO_FLAGS: &[&str] = &[
     "affinity",
     "applierAccess",
     "attribution.admission.guard",
+    "attribution.admission.keepLive",
     "crds",
     "deploymentStrategy",
     "env",

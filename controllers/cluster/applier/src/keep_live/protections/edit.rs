@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use applier_api::run::Run;
 use model::keep_live::EditedField;
-use model::{CommitId, Millis, RepoPath};
+use model::{Author, CommitId, FieldPath, Millis, Operation, RepoPath};
 use serde::{Deserialize, Serialize};
 use status_store::change_log::{ProposedCommit, RowKey};
 
 /// Ends an edit whose end is never reported, such as that of an abandoned pull request.
 const MAX_AGE: Millis = 7 * 24 * 3_600_000;
+/// How long after its push or merge the editor is still told of a revert.
+const REPORT_TIME: Millis = 3_600_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Edit {
@@ -27,8 +29,20 @@ pub(super) struct Edit {
     pub(super) is_released: bool,
     /// The last write that would have reverted it.
     pub(super) kept: Option<KeptWrite>,
+    /// Set once it is proposed, because no branch writer reports it again after a restart.
+    pub(super) listing: Option<Listing>,
+    /// Its row in the change log.
     #[serde(skip)]
     pub(super) row: Option<RowKey>,
+}
+
+/// What the row of an edit says beyond its object and its commit.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(in crate::keep_live) struct Listing {
+    pub(in crate::keep_live) operation: Operation,
+    pub(in crate::keep_live) author: Author,
+    pub(in crate::keep_live) fields: Vec<String>,
+    pub(in crate::keep_live) at: Millis,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -74,6 +88,8 @@ pub(super) struct Landed {
     pub(super) confirmed_at: Option<Millis>,
     /// Whether a run that has it has started.
     pub(super) is_reached: bool,
+    /// Whether its applier need not be read any more.
+    pub(super) is_finished: bool,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -94,6 +110,7 @@ impl Edit {
             is_reverted: false,
             is_released: false,
             kept: None,
+            listing: None,
             row: None,
         }
     }
@@ -145,20 +162,36 @@ impl Edit {
         }
     }
 
-    /// Returns whether nothing is left to protect, to request or to report.
-    pub(super) fn is_over(&self) -> bool {
-        self.landed().is_some() && self.fields.is_empty() && !self.is_reverted
+    /// Returns whether its end still has to be read from its applier.
+    pub(super) fn is_unfinished(&self) -> bool {
+        !self.fields.is_empty() && self.landed().is_none_or(|landed| !landed.is_finished)
     }
 
-    pub(super) fn overlaps(&self, field: &EditedField) -> bool {
-        self.fields.iter().any(|own| own.path.overlaps(&field.path))
+    /// Returns whether its editor would be told of a revert.
+    pub(super) fn is_followed(&self) -> bool {
+        !self.fields.is_empty() || !self.lost.is_empty()
+    }
+
+    /// Returns whether nothing is left to protect, to request or to report.
+    pub(super) fn is_over(&self, now: Millis) -> bool {
+        self.landed().is_some_and(|landed| {
+            !self.is_followed() || (!self.is_unfinished() && landed.at + REPORT_TIME <= now)
+        })
+    }
+
+    /// Returns its commit, if that is on the branch which the applier follows.
+    pub(super) fn deployable_commit(&self) -> Option<&CommitId> {
+        self.commit()
+            .filter(|_| !matches!(self.stage, Stage::Proposed(..)))
+    }
+
+    pub(super) fn overlaps(&self, path: &FieldPath) -> bool {
+        self.fields.iter().any(|own| own.path.overlaps(path))
     }
 
     /// Ends the protection of the fields that overlap this one.
-    pub(super) fn lose(&mut self, field: &EditedField) {
-        let lost = self
-            .fields
-            .extract_if(.., |own| own.path.overlaps(&field.path));
+    pub(super) fn lose(&mut self, path: &FieldPath) {
+        let lost = self.fields.extract_if(.., |own| own.path.overlaps(path));
         self.lost.extend(lost);
     }
 }

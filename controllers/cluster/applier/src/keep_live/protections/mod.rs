@@ -22,9 +22,10 @@ use model::{
     ApplierOwner, CommitId, GitBranchKey, Millis, RepoPath, ResourceId, ServedType, TargetKey, Uid,
 };
 use serde_json::Value;
-use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, RowKey};
+use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, Row, RowKey};
 use writer::effect::LiveReference;
 
+pub(super) use self::edit::Listing;
 use self::edit::{Edit, Stage};
 use self::object::{Object, SETTLE_TIME};
 pub(super) use self::stored::Encoded;
@@ -58,7 +59,7 @@ pub(super) struct Change {
     pub(super) applier: Option<ApplierOwner>,
     pub(super) version: u64,
     pub(super) row: RowKey,
-    pub(super) is_deletion: bool,
+    pub(super) listing: Listing,
     pub(super) outcome: Outcome,
 }
 
@@ -105,6 +106,16 @@ pub(super) struct FetchOrder {
 /// Something to do for a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Effect {
+    /// One runs at a time for each applier.
+    Fetch(FetchOrder),
+    /// The change log lacks an edit that an earlier process has proposed.
+    List(Box<Row>),
+    Job(Job),
+}
+
+/// An effect that needs no order with the others.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Job {
     ReadHistory {
         commit: CommitId,
         is_merged: bool,
@@ -113,7 +124,6 @@ pub(super) enum Effect {
     ReadObject(ResourceId, Arc<ServedType>),
     /// A run may have a merge that the branch writer has not seen yet.
     ReadPullRequest,
-    Fetch(FetchOrder),
     RequestRun {
         applier: Reference,
         is_forced: bool,
@@ -129,8 +139,6 @@ pub(super) enum Notice {
     Expired,
     Reverted,
     RunFailed,
-    /// Git has taken the edit back before Helm deployed it.
-    RolledBack,
     /// A run that had the edit's commit was kept from changing the field.
     RollbackDelayed,
 }
@@ -175,9 +183,15 @@ impl Protections {
             return;
         }
 
+        for (id, object) in &mut target.objects {
+            let rows = object.restore_rows(key, id).into_iter();
+            self.effects
+                .extend(rows.map(|row| (key.clone(), Effect::List(row.into()))));
+        }
         // Nobody has followed these objects for a while.
-        let followed = target.objects.iter().filter(|(_, it)| it.has_fields());
-        let reads = followed.map(|(id, it)| Effect::ReadObject(id.clone(), Arc::clone(&it.served)));
+        let followed = target.objects.iter().filter(|(_, it)| it.is_unfinished());
+        let reads = followed
+            .map(|(id, it)| Effect::Job(Job::ReadObject(id.clone(), Arc::clone(&it.served))));
         let fetches = fetch_orders(target.objects.values(), |_| true);
         let effects = reads.chain(fetches.into_iter().map(Effect::Fetch));
         self.effects.extend(effects.map(|it| (key.clone(), it)));
@@ -220,10 +234,9 @@ impl Protections {
         let object = object.or_insert_with(|| Object::new(Arc::clone(&change.served)));
         object.note_change(now, change);
         // The report of an applier's write has no values.
-        let is_followed = |edit: &Edit| !edit.fields.is_empty() || edit.is_reverted;
-        if is_ignored && object.edits.iter().any(is_followed) {
-            let read = Effect::ReadObject(id, Arc::clone(&object.served));
-            self.effects.push((key.clone(), read));
+        if is_ignored && object.edits.iter().any(Edit::is_followed) {
+            let read = Job::ReadObject(id, Arc::clone(&object.served));
+            self.effects.push((key.clone(), Effect::Job(read)));
         }
     }
 
@@ -313,18 +326,20 @@ impl Protections {
         let requests = objects.filter_map(|(id, object)| object.note_status(id, read_at, status));
         if let Some(is_forced) = requests.max() {
             let applier = status.applier.clone();
-            self.effects
-                .push((key.clone(), Effect::RequestRun { applier, is_forced }));
+            self.effects.push((
+                key.clone(),
+                Effect::Job(Job::RequestRun { applier, is_forced }),
+            ));
         }
         self.runs
             .insert(owner.clone(), (status.run.clone(), read_at));
     }
 
-    /// Ends what only a read of an applier could end, because it is gone or may not be read.
+    /// Ends the protections against an applier that is gone, or may not be read.
     pub(super) fn note_unreadable(&mut self, key: &TargetKey, applier: &ApplierOwner) {
         for (_, object) in self.objects_of(key, applier) {
             object.repair = None;
-            object.edits.retain(|edit| edit.landed().is_none());
+            object.edits.iter_mut().for_each(|edit| edit.fields.clear());
         }
     }
 
@@ -356,7 +371,7 @@ impl Protections {
             .and_then(|it| it.objects.get_mut(id));
         if object.is_some_and(|object| object.note_live(live)) {
             self.effects
-                .push((key.clone(), Effect::MarkLate(id.clone())));
+                .push((key.clone(), Effect::Job(Job::MarkLate(id.clone()))));
         }
     }
 
@@ -366,8 +381,9 @@ impl Protections {
             .retain(|_, target| target.restored_until.is_none_or(|until| now < until));
         for (key, target) in &mut self.targets {
             if target.restored_until.is_none() {
-                let effects = target.advance(now).into_iter();
-                self.effects.extend(effects.map(|it| (key.clone(), it)));
+                let jobs = target.advance(now).into_iter();
+                self.effects
+                    .extend(jobs.map(|it| (key.clone(), Effect::Job(it))));
             }
         }
         let is_read = |applier: &ApplierOwner| {
@@ -399,8 +415,8 @@ impl Protections {
         holds
     }
 
-    /// Returns what the rows of the change log have to say.
-    pub(super) fn liveness(&self, now: Millis) -> BTreeMap<(TargetKey, RowKey), Liveness> {
+    /// Returns what the rows of the followed edits have to say.
+    pub(super) fn liveness(&self, now: Millis) -> BTreeMap<(TargetKey, RowKey), Option<Liveness>> {
         let mut rows = BTreeMap::new();
         for (key, target) in &self.targets {
             // Until a write is kept the deadline moves, so the rows follow it in steps.
@@ -413,7 +429,7 @@ impl Protections {
                         true => Some(Liveness::Reverted),
                         false => is_kept.then_some(Liveness::KeptUntil(until)),
                     };
-                    rows.extend(edit.row.map(|row| (key.clone(), row)).zip(liveness));
+                    rows.extend(edit.row.map(|row| ((key.clone(), row), liveness)));
                 }
             }
         }
@@ -454,8 +470,8 @@ impl Target {
         Vec::from_iter(objects.filter(|(_, it)| it.applier.as_ref() == Some(applier))).into_iter()
     }
 
-    fn advance(&mut self, now: Millis) -> Vec<Effect> {
-        let (mut effects, mut commits) = (Vec::new(), BTreeSet::new());
+    fn advance(&mut self, now: Millis) -> Vec<Job> {
+        let (mut jobs, mut commits) = (Vec::new(), BTreeSet::new());
         for (id, object) in &mut self.objects {
             let has_expired = object.advance(now, self.timeout);
             object
@@ -466,7 +482,7 @@ impl Target {
                     served: Arc::clone(&object.served),
                     uid: object.uid.clone(),
                 };
-                effects.push(Effect::Notify(notice, id.clone(), live));
+                jobs.push(Job::Notify(notice, id.clone(), live));
             }
             for edit in &mut object.edits {
                 if let Stage::Pushed {
@@ -477,7 +493,7 @@ impl Target {
                 {
                     *is_being_read = true;
                     if commits.insert(commit.id.clone()) {
-                        effects.push(Effect::ReadHistory {
+                        jobs.push(Job::ReadHistory {
                             commit: commit.id.clone(),
                             is_merged: *is_merged,
                         });
@@ -489,17 +505,17 @@ impl Target {
             !object.edits.is_empty() || (object.repair.is_some() && object.applier.is_some())
         });
 
-        effects.extend(self.due_reads(now).into_iter().map(Effect::ReadApplier));
+        jobs.extend(self.due_reads(now).into_iter().map(Job::ReadApplier));
         if self.needs_refresh && self.next_refresh <= now {
             (self.needs_refresh, self.next_refresh) = (false, now + REFRESH_INTERVAL);
-            effects.push(Effect::ReadPullRequest);
+            jobs.push(Job::ReadPullRequest);
         }
-        effects
+        jobs
     }
 
     fn due_reads(&mut self, now: Millis) -> Vec<ApplierOwner> {
         let objects = self.objects.values();
-        let followed = objects.filter(|it| it.has_fields() || it.repair.is_some());
+        let followed = objects.filter(|it| it.is_unfinished() || it.repair.is_some());
         let followed = BTreeSet::from_iter(followed.filter_map(|it| it.applier.as_ref()));
         self.reads.retain(|applier, _| followed.contains(applier));
 

@@ -5,10 +5,13 @@ use std::sync::Arc;
 
 use applier_api::run::{Run, Status};
 use model::keep_live::{EditedField, PendingEdit, Update, keep};
-use model::{ApplierOwner, CommitId, GitBranchKey, Millis, ResourceId, ServedType, Uid};
+use model::{
+    ApplierOwner, CommitId, FieldPath, GitBranchKey, Millis, ResourceId, ServedType, TargetKey, Uid,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use status_store::change_log::{ProposalEvent, ProposalState};
+use status_store::change_log::{ProposalEvent, ProposalState, Row};
+use status_store::{ChangeReport, ChangeState, ChangeSubject, EditReport};
 
 use super::edit::{Commit, Edit, KeptWrite, Landed, Stage};
 use super::{Change, History, Notice, Outcome, Review};
@@ -63,8 +66,8 @@ impl Object {
         self.edits.iter().any(Edit::is_protected)
     }
 
-    pub(super) fn has_fields(&self) -> bool {
-        self.edits.iter().any(|edit| !edit.fields.is_empty())
+    pub(super) fn is_unfinished(&self) -> bool {
+        self.edits.iter().any(Edit::is_unfinished)
     }
 
     pub(super) fn note_applier(&mut self, mark: Option<ApplierOwner>) {
@@ -80,11 +83,14 @@ impl Object {
             let last = earlier.rfind(|earlier| earlier.path.overlaps(&field.path));
             let is_last_stored = self.edits.last().is_some_and(|edit| !edit.is_reviewed());
             if is_last_stored && last.is_some_and(|last| last.is_interrupted_before(field)) {
-                self.lose(field);
+                self.lose(&field.path);
             }
             for edit in &mut self.edits {
                 edit.lost.retain(|lost| !lost.path.overlaps(&field.path));
-                edit.is_reverted &= !edit.lost.is_empty();
+                // The row of a commit that was taken back says so for good.
+                let is_settled = edit.is_reverted && edit.lost.is_empty();
+                edit.row = edit.row.filter(|_| !(is_settled && edit.is_reached()));
+                edit.is_reverted &= !is_settled;
             }
         }
 
@@ -103,10 +109,23 @@ impl Object {
     pub(super) fn note_change(&mut self, now: Millis, change: Change) {
         self.uid = change.uid.or(self.uid.take());
         self.note_applier(change.applier);
-        if change.is_deletion {
+        if change.listing.operation == model::Operation::Delete {
             self.edits.iter_mut().for_each(|edit| edit.fields.clear());
         }
         let is_known = self.confirm(change.version);
+        let is_own = |edit: &Edit| edit.version == change.version && !edit.is_reviewed();
+        // After a restart, both the journal and the watch history may report it. The first report counts.
+        let is_repeated = |edit: &Edit| {
+            let has_writer = matches!(edit.stage, Stage::Pending { until: None });
+            let has_other_row = edit.row.is_some_and(|row| row != change.row);
+            is_own(edit) && (edit.commit().is_some() || (has_writer && has_other_row))
+        };
+        if !matches!(change.outcome, Outcome::Committed { .. })
+            && self.edits.iter().any(is_repeated)
+        {
+            return;
+        }
+
         let stage = match change.outcome {
             Outcome::Pending => Stage::Pending { until: None },
             Outcome::Interrupted => Stage::Pending {
@@ -128,7 +147,7 @@ impl Object {
             }
             Outcome::NoCommit | Outcome::Ignored => {
                 self.is_expired &= is_known;
-                return self.end(|edit| edit.version == change.version && !edit.is_reviewed());
+                return self.end(is_own);
             }
         };
 
@@ -138,10 +157,9 @@ impl Object {
             self.edits
                 .insert(position, Edit::new(now, change.version, stage.clone()));
         }
-        for edit in &mut self.edits {
-            if edit.version == change.version && !edit.is_reviewed() {
-                (edit.stage, edit.row) = (stage.clone(), Some(change.row));
-            }
+        for edit in self.edits.iter_mut().filter(|edit| is_own(edit)) {
+            (edit.stage, edit.row) = (stage.clone(), Some(change.row));
+            edit.listing = matches!(stage, Stage::Proposed(..)).then(|| change.listing.clone());
         }
         self.limit_edits();
     }
@@ -210,6 +228,7 @@ impl Object {
                     is_fetched: false,
                     confirmed_at: None,
                     is_reached: false,
+                    is_finished: false,
                 });
                 has_landed = true;
                 // Nothing could tell when it is deployed.
@@ -233,7 +252,9 @@ impl Object {
     ) -> Option<(Value, bool)> {
         let mut protected = Vec::from_iter(self.edits.iter_mut().filter(|it| it.is_protected()));
         let pending = protected.iter().enumerate().map(|(position, edit)| {
-            let previous = position.checked_sub(1).map(|it| protected[it].commit());
+            let previous = position
+                .checked_sub(1)
+                .map(|it| protected[it].deployable_commit());
             PendingEdit {
                 fields: &edit.fields,
                 replaces_git: previous
@@ -247,6 +268,7 @@ impl Object {
             protected[*position].kept = Some(KeptWrite { at: now, revisions });
             self.first_kept_at.get_or_insert(now);
         }
+        kept.applied.iter().for_each(|field| self.lose(field));
         Some((kept.object, !kept.edits.is_empty()))
     }
 
@@ -298,7 +320,7 @@ impl Object {
 
         let was_kept =
             |edit: &Edit| edit.is_protected() && edit.kept_at().is_some_and(|at| at < read_at);
-        if status.has_failed_on(id) && self.edits.iter().any(was_kept) {
+        if status.has_failed_on(id, &self.served.kind) && self.edits.iter().any(was_kept) {
             self.release();
             self.notices.push(Notice::RunFailed);
         }
@@ -319,7 +341,7 @@ impl Object {
     fn finish_deployed(&mut self, read_at: Millis, status: &Status) {
         let (mut fields, mut stale_until) = (Vec::new(), None);
         let (mut needs_run, mut was_late) = (false, false);
-        for edit in &mut self.edits {
+        for edit in self.edits.iter_mut().filter(|edit| edit.is_unfinished()) {
             let Stage::Landed(landed) = &mut edit.stage else {
                 continue;
             };
@@ -333,12 +355,11 @@ impl Object {
             }
             let was_kept_since = edit.kept.as_ref().is_some_and(|kept| landed.at <= kept.at);
             needs_run |= was_kept_since && !landed.is_reached;
-            landed.is_reached = true;
-            let own = std::mem::take(&mut edit.fields);
-            if is_confirmed && !own.is_empty() {
+            (landed.is_reached, landed.is_finished) = (true, true);
+            if is_confirmed {
                 stale_until = stale_until.max(edit.kept_at().max(Some(edit.made_at)));
                 was_late |= edit.kept.is_some();
-                EditedField::join(&mut fields, own.iter().cloned());
+                EditedField::join(&mut fields, edit.fields.clone());
             }
         }
 
@@ -349,7 +370,6 @@ impl Object {
         let is_stale = status.upgraded_at.is_some() && status.upgraded_at <= stale_until;
         if is_stale && !fields.iter().all(EditedField::is_undone) {
             self.request_repair(stale_until);
-            self.notices.push(Notice::RolledBack);
             self.notices
                 .extend(was_late.then_some(Notice::RollbackDelayed));
         }
@@ -359,18 +379,17 @@ impl Object {
     pub(super) fn note_live(&mut self, live: &Value) -> bool {
         let version = live["metadata"]["resourceVersion"].as_str();
         let version = version.and_then(|it| it.parse().ok()).unwrap_or(u64::MAX);
-        let may_be_stored = |edit: &Edit| edit.version + u64::from(edit.is_reviewed()) <= version;
 
         let mut changed = Vec::new();
         for (position, edit) in self.edits.iter().enumerate() {
             let later = &self.edits[position + 1..];
-            let is_last = |field: &&EditedField| !later.iter().any(|it| it.overlaps(field));
-            if may_be_stored(edit) && !edit.is_reviewed() {
+            let is_last = |field: &&EditedField| !later.iter().any(|it| it.overlaps(&field.path));
+            if edit.version <= version && !edit.is_reviewed() {
                 let fields = edit.fields.iter().filter(is_last);
                 changed.extend(fields.filter(|it| !it.is_live_in(live)).cloned());
             }
         }
-        changed.iter().for_each(|field| self.lose(field));
+        changed.iter().for_each(|field| self.lose(&field.path));
 
         let lost = Vec::from_iter(self.edits.iter().flat_map(|edit| edit.lost.clone()));
         let has_old_value = |field: &EditedField| {
@@ -402,14 +421,14 @@ impl Object {
     /// Lets time pass. Returns whether the deadline has just passed.
     pub(super) fn advance(&mut self, now: Millis, timeout: Millis) -> bool {
         self.end(|edit| edit.is_overdue(now));
-        self.edits.retain(|edit| !edit.is_over());
+        self.edits.retain(|edit| !edit.is_over(now));
 
         let is_due = self.first_kept_at.is_some_and(|at| at + timeout <= now);
         let expires = is_due && timeout > 0 && self.is_protected();
         if is_due || timeout == 0 {
             self.release();
         }
-        self.is_expired = (self.is_expired || expires) && self.has_fields();
+        self.is_expired = (self.is_expired || expires) && self.is_unfinished();
         if !self.is_protected() && !self.is_expired {
             self.first_kept_at = None;
         }
@@ -425,6 +444,39 @@ impl Object {
                 Stage::Proposed(..) | Stage::Pushed { .. } | Stage::Landed(_) => {}
             }
         }
+    }
+
+    /// Returns new rows for the proposed edits.
+    pub(super) fn restore_rows(&mut self, target: &TargetKey, id: &ResourceId) -> Vec<Row> {
+        let mut rows = Vec::new();
+        for edit in &mut self.edits {
+            let (Stage::Proposed(commit, proposal), Some(listing)) = (&edit.stage, &edit.listing)
+            else {
+                continue;
+            };
+            let report = ChangeReport {
+                id: edit.version,
+                target: target.clone(),
+                subject: ChangeSubject::Object(id.clone(), listing.operation),
+                served: Arc::clone(&self.served),
+                resource_version: edit.version.to_string(),
+                author: listing.author.clone(),
+                applier: self.applier.clone(),
+                values_file: commit.values_file.clone(),
+                fields: listing.fields.clone(),
+                at: listing.at,
+                state: ChangeState::Pushed(commit.id.clone()),
+                held_by: None,
+                edit: Some(EditReport {
+                    uid: self.uid.clone(),
+                    ..EditReport::default()
+                }),
+            };
+            let row = Row::of_earlier_process(report, Some(proposal.clone()));
+            edit.row = Some(row.key());
+            rows.push(row);
+        }
+        rows
     }
 
     /// Lets the applier revert every edit. Git has those that have landed, so they need no run.
@@ -443,22 +495,29 @@ impl Object {
     fn end(&mut self, is_ended: impl Fn(&Edit) -> bool) {
         while let Some(position) = self.edits.iter().position(&is_ended) {
             let edit = self.edits.remove(position);
-            if edit.is_protected() && edit.kept.is_some() {
-                self.request_repair(edit.kept_at());
-            }
+            let kept = edit.kept.clone().filter(|_| edit.is_protected());
             let was_stored = !edit.is_reviewed();
-            for field in edit.fields.into_iter().rev().filter(|_| was_stored) {
-                if let Some(heir) = self.edits[position..]
-                    .iter_mut()
-                    .find(|it| it.overlaps(&field))
-                {
-                    heir.fields.insert(0, field);
+
+            let mut left = Vec::new();
+            for field in edit.fields.into_iter().rev() {
+                let mut later = self.edits[position..].iter_mut();
+                match later.find(|it| was_stored && it.overlaps(&field.path)) {
+                    Some(heir) => {
+                        heir.fields.insert(0, field);
+                        heir.kept = heir.kept.take().or(kept.clone());
+                    }
+                    None => left.insert(0, field),
                 }
+            }
+            let mut joined = Vec::new();
+            EditedField::join(&mut joined, left);
+            if let Some(kept) = kept.filter(|_| !joined.iter().all(EditedField::is_undone)) {
+                self.request_repair(Some(kept.at));
             }
         }
     }
 
-    fn lose(&mut self, field: &EditedField) {
+    fn lose(&mut self, field: &FieldPath) {
         self.edits.iter_mut().for_each(|edit| edit.lose(field));
         self.is_expired = false;
     }

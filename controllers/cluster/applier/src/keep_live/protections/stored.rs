@@ -96,7 +96,7 @@ impl Protections {
 /// The journal has the other unpushed edits, and they need only their fetch.
 fn outlasts_restart(object: &Object) -> bool {
     let mut edits = object.edits.iter();
-    object.has_fields()
+    object.is_unfinished()
         || object.repair.is_some()
         || edits.any(|it| matches!(it.stage, Stage::Proposed(..)))
 }

@@ -1,7 +1,7 @@
 //! The rules, on one ConfigMap with one key.
 
 use applier_api::client::{APPLICATION, HELM_RELEASE, KUSTOMIZATION};
-use applier_api::run::Objects;
+use applier_api::run::{Failure, Objects};
 use model::keep_live::Requester;
 use model::{FieldPath, Namespace, ObjectName, TypeId};
 use serde_json::json;
@@ -19,11 +19,13 @@ pub(super) struct World {
     pub(super) now: Millis,
     pub(super) value: String,
     pub(super) version: u64,
+    /// Tells the rows of one change apart.
+    writer: u64,
     owner: ApplierOwner,
     /// The revision of the applier's last run.
     revision: Option<u64>,
     upgraded_at: Option<Millis>,
-    failure: Option<String>,
+    failure: Option<Failure>,
     pub(super) effects: Vec<Effect>,
 }
 
@@ -84,6 +86,7 @@ impl World {
             now: 1_000,
             value: "old".to_owned(),
             version: 1,
+            writer: 1,
             owner,
             revision: None,
             upgraded_at: None,
@@ -125,8 +128,13 @@ impl World {
             uid: None,
             applier: Some(self.owner.clone()),
             version,
-            row: (1, version),
-            is_deletion: false,
+            row: (self.writer, version),
+            listing: Listing {
+                operation: model::Operation::Update,
+                author: model::Author::Unresolved,
+                fields: vec![".data.v".to_owned()],
+                at: self.now,
+            },
             outcome,
         };
         self.protections.note_change(self.now, &target(), change);
@@ -273,15 +281,15 @@ impl World {
     pub(super) fn take_requests(&mut self) -> Vec<bool> {
         let requests = self
             .effects
-            .extract_if(.., |it| matches!(it, Effect::RequestRun { .. }));
+            .extract_if(.., |it| matches!(it, Effect::Job(Job::RequestRun { .. })));
         requests
             .map(|it| {
                 matches!(
                     it,
-                    Effect::RequestRun {
+                    Effect::Job(Job::RequestRun {
                         is_forced: true,
                         ..
-                    }
+                    })
                 )
             })
             .collect()
@@ -289,14 +297,18 @@ impl World {
 
     fn notices(&self) -> Vec<Notice> {
         let notice = |effect: &Effect| match effect {
-            Effect::Notify(notice, ..) => Some(*notice),
+            Effect::Job(Job::Notify(notice, ..)) => Some(*notice),
             _ => None,
         };
         self.effects.iter().filter_map(notice).collect()
     }
 
     fn liveness(&self) -> Vec<Liveness> {
-        self.protections.liveness(self.now).into_values().collect()
+        self.protections
+            .liveness(self.now)
+            .into_values()
+            .flatten()
+            .collect()
     }
 }
 
@@ -326,7 +338,7 @@ fn a_colleagues_value_wins_and_the_unpushed_edit_yields() {
     let mut world = World::beside_flux();
     world.edit("fix");
     assert_eq!(world.apply("release"), "release");
-    assert!(world.effects.contains(&Effect::MarkLate(id())));
+    assert!(world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
     assert_eq!(world.liveness(), [Liveness::Reverted]);
 
     assert_eq!(world.apply("old"), "old");
@@ -344,12 +356,14 @@ fn a_reverted_edit_is_reported_until_its_commit_brings_it_back() {
     assert_eq!(world.take_requests(), [false]);
     assert_eq!(world.apply("old"), "old");
     assert_eq!(world.notices(), [Notice::Expired, Notice::Reverted]);
-    assert!(!world.effects.contains(&Effect::MarkLate(id())));
+    assert!(!world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
 
     world.push(&[edit], 1);
     assert_eq!(world.liveness(), [Liveness::Reverted]);
     world.start(1);
     world.apply("fix");
+    assert_eq!(world.liveness(), []);
+    world.pass(3_600_000);
     assert!(world.protections.is_idle());
 }
 
@@ -366,7 +380,7 @@ fn neither_an_edit_nor_a_restart_moves_the_deadline() {
     let edit = world.edit("second fix");
     world.propose(edit, 101);
     assert_eq!(world.apply("old"), "second fix");
-    assert_eq!(world.liveness(), [Liveness::KeptUntil(deadline)]);
+    assert_eq!(world.liveness(), [Liveness::KeptUntil(deadline); 2]);
 
     world.pass(TIMEOUT / 2);
     world.edit("third fix");
@@ -382,7 +396,7 @@ fn a_revert_after_an_unseen_merge_gets_another_run() {
     world.propose(edit, 100);
     world.start(3);
     assert_eq!(world.apply("old"), "fix");
-    assert!(world.effects.contains(&Effect::ReadPullRequest));
+    assert!(world.effects.contains(&Effect::Job(Job::ReadPullRequest)));
 
     world.end_pull_request(ProposalState::Merged);
     world.land(100, 0..1, 3);
@@ -441,7 +455,9 @@ fn a_write_that_was_never_stored_changes_nothing() {
 #[test]
 fn a_run_that_fails_on_a_kept_field_ends_its_protection() {
     let mut world = World::beside_flux();
-    world.failure = Some("ConfigMap/shop/settings dry-run failed".to_owned());
+    world.failure = Some(Failure::Kustomization(
+        "ConfigMap/shop/settings dry-run failed".to_owned(),
+    ));
     world.edit("fix");
     world.read();
     assert_eq!(world.apply("old"), "fix");
@@ -473,7 +489,7 @@ fn a_release_is_forced_once_and_only_if_git_lacks_the_live_value() {
         world.finish_fetch();
         world.read();
         assert_eq!(world.take_requests(), expected, "{values:?}");
-        assert!(world.protections.is_idle());
+        assert_eq!(world.protections.protected().count(), 0);
     }
 }
 
@@ -503,6 +519,63 @@ fn an_unpushed_edit_ends_unless_the_next_branch_writer_reports_it() {
         world.pass(object::RECOVERY_TIMEOUT);
         assert_eq!(world.apply("old"), expected);
     }
+}
+
+#[test]
+fn a_repeated_report_after_a_restart_ends_nothing() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.restart();
+    world.report(edit, Outcome::Pending);
+    world.writer += 1;
+    world.report(edit, Outcome::Pending);
+    world.report(edit, Outcome::Ignored);
+    assert_eq!(world.apply("old"), "fix");
+}
+
+#[test]
+fn a_colleagues_commit_wins_with_a_value_that_is_only_proposed() {
+    let mut world = World::beside_flux();
+    for (number, value) in [(100, "first fix"), (101, "second fix")] {
+        let edit = world.edit(value);
+        world.propose(edit, number);
+    }
+    assert_eq!(world.apply("first fix"), "first fix");
+}
+
+#[test]
+fn an_undone_edit_forces_no_upgrade() {
+    let mut world = World::beside_helm();
+    let fix = world.edit("fix");
+    world.apply("old");
+    let undo = world.edit("old");
+    world.report(fix, Outcome::NoCommit);
+    world.report(undo, Outcome::NoCommit);
+    world.read();
+    assert!(world.take_requests().is_empty());
+}
+
+#[test]
+fn a_rollback_of_a_deployed_edit_is_reported_for_good() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.push(&[edit], 1);
+    world.start(1);
+    world.finish_fetch();
+
+    world.start(2);
+    world.apply("old");
+    assert_eq!(
+        (world.liveness(), world.notices()),
+        (vec![Liveness::Reverted], vec![Notice::Reverted])
+    );
+    world.edit("second fix");
+    assert!(
+        !world
+            .protections
+            .liveness(world.now)
+            .contains_key(&(target(), (1, edit)))
+    );
 }
 
 #[test]

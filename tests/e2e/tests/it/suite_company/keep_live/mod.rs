@@ -130,7 +130,9 @@ fn a_deletion_is_either_committed_or_warned_of(site: &Site) -> Result<()> {
     )
 }
 
-fn a_fix_outlasts_an_outage_until_the_timeout_and_returns_afterwards(site: &Site) -> Result<()> {
+fn a_fix_outlasts_an_outage_until_the_timeout_and_returns_afterwards(
+    site: &mut Site,
+) -> Result<()> {
     let outage = named("outage");
     site.configure("10m", "1s")?;
     site.push_release(outage, "during-the-outage")?;
@@ -139,6 +141,13 @@ fn a_fix_outlasts_an_outage_until_the_timeout_and_returns_afterwards(site: &Site
     site.poll()?;
     site.wait_for_release(outage, "during-the-outage")?;
     site.wait_until_kept(&[outage])?;
+    // One process cannot answer while it restarts, and Argo CD may heal at any time.
+    if site.applier == Applier::Flux {
+        site.company.restart()?;
+        site.wait_to_tell(outage, "kept live until")?;
+        site.deploy(&[outage])?;
+        site.wait_to_tell(outage, "kept live until")?;
+    }
     site.wait_for_replicas(&[outage], 6)?;
 
     site.patch_target(&serde_json::json!({"keepLive": {"timeout": "1s"}}), false)?;
@@ -236,7 +245,6 @@ fn play(applier: Applier) -> Result<()> {
         vary_the_releases,
         fixes_stay_live_and_releases_deploy_before_their_commits,
         a_deletion_is_either_committed_or_warned_of,
-        a_fix_outlasts_an_outage_until_the_timeout_and_returns_afterwards,
         an_edit_every_second_delays_no_release,
         rollbacks::a_revert_wins_before_with_and_after_the_fetch,
         rollbacks::a_colleagues_commit_of_the_same_field_wins,
@@ -244,9 +252,11 @@ fn play(applier: Applier) -> Result<()> {
     let played = scenarios
         .iter()
         .try_for_each(|scenario| scenario(&site))
+        .and_then(|()| a_fix_outlasts_an_outage_until_the_timeout_and_returns_afterwards(&mut site))
         .and_then(|()| appliers_go_on_beside_an_operator_that_hangs_or_is_killed(&mut site))
-        // Last, because the commit of its fix would stop the applier.
-        .and_then(|()| rollbacks::a_release_that_is_invalid_with_a_fix_ends_its_protection(&site));
+        // Last, because the commits of their fixes would stop the appliers.
+        .and_then(|()| rollbacks::a_release_that_is_invalid_with_a_fix_ends_its_protection(&site))
+        .and_then(|()| rollbacks::a_chart_that_is_invalid_with_a_fix_ends_its_protection(&site));
     site.company.explain(played)
 }
 

@@ -42,6 +42,7 @@ fn a_fix_outlasts_a_release_and_a_restart_until_the_merge(
         site.company.env.stop_operator()?;
         site.company.env.start_operator()?;
         site.configure("1h", "2s")?;
+        site.wait_to_tell(routes[0], "close its pull request")?;
     }
     site.release_images(&routes, "1.3")?;
     site.wait_until_kept(&routes)?;

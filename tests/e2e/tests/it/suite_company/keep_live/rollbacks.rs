@@ -1,7 +1,8 @@
 //! What Git says about an edited field wins: a revert of our commit, a colleague's value, and a release that the edit
 //! would make invalid.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
+use testkit::wait;
 
 use super::{ROUTES, named};
 use crate::suite_company::site::Site;
@@ -52,6 +53,13 @@ pub(super) fn a_revert_wins_before_with_and_after_the_fetch(site: &Site) -> Resu
         site.wait_for_replicas(&routes, 3)?;
         site.wait_for_no_holds()?;
     }
+    for action in routes {
+        let results = format!(
+            "kubectl reverser status -n {} | grep -c 'not live, committed'",
+            action.name
+        );
+        site.company.wait_for(&results, "3")?;
+    }
     Ok(())
 }
 
@@ -89,4 +97,34 @@ pub(super) fn a_release_that_is_invalid_with_a_fix_ends_its_protection(site: &Si
         "128Mi 256Mi",
     )?;
     site.wait_for_event("EditUnprotected")
+}
+
+/// A chart that is invalid only with a fix, which Helm reports in other words than the two tools' own applies.
+pub(super) fn a_chart_that_is_invalid_with_a_fix_ends_its_protection(site: &Site) -> Result<()> {
+    let (cache, file) = (
+        named("values-file"),
+        "apps/values-file/production/sizing.yaml",
+    );
+    site.company.push(&format!(
+        "printf '  requests:\\n    memory: 64Mi\\n' >> {file}"
+    ))?;
+    site.poll()?;
+    let memory =
+        "kubectl get deploy/web -n values-file -o jsonpath='{..limits.memory} {..requests.memory}'";
+    let deploy = |expected| {
+        wait::until_ok(expected, wait::GENEROUS, || {
+            site.end_intervals(&[cache])?;
+            let printed = site.company.run(memory)?;
+            ensure!(printed == expected, "{printed}");
+            Ok(())
+        })
+    };
+    deploy("256Mi 64Mi")?;
+
+    let fix = "kubectl set resources deploy/web --requests=memory=200Mi";
+    site.run(cache, Some(&cache.editor()), fix)?;
+    site.company
+        .push(&format!("sed -i s/256Mi/128Mi/ {file}"))?;
+    site.poll()?;
+    deploy("128Mi 64Mi")
 }
