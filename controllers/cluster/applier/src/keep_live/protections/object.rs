@@ -392,22 +392,24 @@ impl Object {
         changed.iter().for_each(|field| self.lose(&field.path));
 
         let lost = Vec::from_iter(self.edits.iter().flat_map(|edit| edit.lost.clone()));
-        let has_old_value = |field: &EditedField| {
-            let mut same = lost.iter().filter(|other| other.path == field.path);
-            same.any(|other| other.is_reverted_in(live))
-        };
-        let is_last_value = |field: &EditedField| {
+        let is_live = |field: &EditedField| {
             let last = lost.iter().rfind(|other| other.path.overlaps(&field.path));
-            last.is_some_and(|last| last.is_live_in(live))
+            field.is_live_in(live) || last.is_some_and(|last| last.is_live_in(live))
         };
-        let (mut is_news, mut is_replaced) = (false, false);
+        let (mut is_news, mut is_replaced, mut count) = (false, false, 0);
         for edit in &mut self.edits {
+            // A rollback goes back to the value before this edit, or before an earlier one.
+            count += edit.lost.len();
+            let has_old_value = |field: &EditedField| {
+                let mut same = lost[..count].iter().filter(|it| it.path == field.path);
+                same.any(|other| other.is_reverted_in(live))
+            };
             // Our own commit may have merged the edit with a colleague's.
             let is_reached = edit.is_reached();
             let is_reverted = edit
                 .lost
                 .iter()
-                .any(|field| !is_last_value(field) && (!is_reached || has_old_value(field)));
+                .any(|field| !is_live(field) && (!is_reached || has_old_value(field)));
             let is_new = is_reverted && !edit.is_reverted;
             is_replaced |=
                 is_new && edit.commit().is_none() && !edit.lost.iter().all(has_old_value);

@@ -579,6 +579,23 @@ fn a_rollback_of_a_deployed_edit_is_reported_for_good() {
 }
 
 #[test]
+fn a_rollback_of_the_last_edit_does_not_report_the_earlier_ones() {
+    let mut world = World::beside_flux();
+    for (number, value) in [(1, "first"), (2, "second"), (3, "third")] {
+        let edit = world.edit(value);
+        world.push(&[edit], number);
+        world.start(number);
+        world.finish_fetch();
+    }
+
+    world.start(4);
+    world.apply("second");
+    let liveness = world.liveness();
+    let reverted = liveness.iter().filter(|it| **it == Liveness::Reverted);
+    assert_eq!(reverted.count(), 1, "{liveness:?}");
+}
+
+#[test]
 fn many_edits_still_stand_against_the_first_value() {
     let mut world = World::beside_flux();
     for count in 0..100 {
