@@ -166,7 +166,10 @@ impl Status {
             None => false,
             Some(Failure::Objects(objects)) => objects.contains(id, kind),
             Some(Failure::Kustomization(text)) => {
-                text.contains(&format!("{kind}/{namespace}/{name} "))
+                // One kind may be the end of another, as with Service and VirtualService.
+                let object = format!("{kind}/{namespace}/{name} ");
+                let mut starts = text.match_indices(&object).map(|(start, _)| start);
+                starts.any(|start| !text[..start].ends_with(char::is_alphanumeric))
             }
             Some(Failure::Helm(text)) => {
                 let is_patch = text.contains(&format!("\"{name}\" with kind {kind}:"));
@@ -356,6 +359,7 @@ mod tests {
             (KUSTOMIZATION, run, "ConfigMap/shop/settings dry-run failed", true),
             (KUSTOMIZATION, run, "ConfigMap/shop/settings-2 dry-run failed", false),
             (KUSTOMIZATION, run, "Service/shop/settings dry-run failed", false),
+            (KUSTOMIZATION, run, "RemoteConfigMap/shop/settings dry-run failed", false),
             (KUSTOMIZATION, "HealthCheckFailed", "waiting for ConfigMap/shop/settings status", false),
             (HELM_RELEASE, upgrade, r#"cannot patch "settings" with kind ConfigMap: it is invalid"#, true),
             (HELM_RELEASE, upgrade, "apply failed for object shop/settings /v1, Kind=ConfigMap: it is invalid", true),

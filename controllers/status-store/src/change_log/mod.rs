@@ -76,7 +76,11 @@ impl ChangeLog {
 
     /// Lists a row of an earlier process. It is no news, so no subscriber gets it.
     pub fn restore(&self, row: Row) {
-        self.0.send_modify(|rows| rows.list(row));
+        self.0.send_modify(|rows| {
+            // The target may not have its branch writer yet.
+            rows.add_target(&row.report.target);
+            rows.list(row);
+        });
     }
 
     /// Notes whether the edit of a listed row is still live.

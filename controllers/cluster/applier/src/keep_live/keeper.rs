@@ -309,7 +309,8 @@ fn change_of(row: &Row) -> Option<Change> {
         (ChangeState::NotWritten { cause, .. }, _) if cause.reason == WRITER_STOPPED => {
             Outcome::Interrupted
         }
-        (_, None) => Outcome::NoCommit,
+        (ChangeState::Unchanged, _) => Outcome::Unchanged,
+        (_, None) => Outcome::Refused,
         (_, Some(commit)) => Outcome::Committed {
             commit: commit.clone(),
             values_file: report.values_file.clone(),

@@ -74,8 +74,9 @@ pub(super) enum Outcome {
         /// Set if it waits for a merge.
         proposal: Option<ProposedCommit>,
     },
-    /// It is refused or unchanged.
-    NoCommit,
+    /// The branch, or its pull request, has the values already.
+    Unchanged,
+    Refused,
     /// It is no edit of this target.
     Ignored,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use applier_api::run::{Run, Status};
+use applier_api::run::{Failure, Run, Status};
 use model::keep_live::{EditedField, PendingEdit, Update, keep};
 use model::{
     ApplierOwner, CommitId, FieldPath, GitBranchKey, Millis, ResourceId, ServedType, TargetKey, Uid,
@@ -126,29 +126,9 @@ impl Object {
             return;
         }
 
-        let stage = match change.outcome {
-            Outcome::Pending => Stage::Pending { until: None },
-            Outcome::Interrupted => Stage::Pending {
-                until: Some(now + RECOVERY_TIMEOUT),
-            },
-            Outcome::Committed {
-                commit,
-                values_file,
-                proposal,
-            } => {
-                let commit = Commit {
-                    id: commit,
-                    values_file,
-                };
-                match proposal {
-                    Some(proposal) => Stage::Proposed(commit, proposal),
-                    None => pushed(commit, false),
-                }
-            }
-            Outcome::NoCommit | Outcome::Ignored => {
-                self.is_expired &= is_known;
-                return self.end(is_own);
-            }
+        let Some(stage) = self.stage_after(now, change.outcome) else {
+            self.is_expired &= is_known;
+            return self.end(is_own);
         };
 
         if !is_known {
@@ -162,6 +142,38 @@ impl Object {
             edit.listing = matches!(stage, Stage::Proposed(..)).then(|| change.listing.clone());
         }
         self.limit_edits();
+    }
+
+    /// Returns the stage of an edit with this outcome, or `None` if it has no commit to wait for.
+    fn stage_after(&self, now: Millis, outcome: Outcome) -> Option<Stage> {
+        match outcome {
+            Outcome::Pending => Some(Stage::Pending { until: None }),
+            Outcome::Interrupted => Some(Stage::Pending {
+                until: Some(now + RECOVERY_TIMEOUT),
+            }),
+            Outcome::Committed {
+                commit,
+                values_file,
+                proposal,
+            } => {
+                let commit = Commit {
+                    id: commit,
+                    values_file,
+                };
+                Some(match proposal {
+                    Some(proposal) => Stage::Proposed(commit, proposal),
+                    None => pushed(commit, false),
+                })
+            }
+            // Only the pull request may have its value, as when a reverted fix is repeated.
+            Outcome::Unchanged => {
+                let mut stages = self.edits.iter().map(|edit| &edit.stage);
+                stages
+                    .rfind(|it| matches!(it, Stage::Proposed(..)))
+                    .cloned()
+            }
+            Outcome::Refused | Outcome::Ignored => None,
+        }
     }
 
     /// Finds the edits that a reported change has stored, and returns whether there are any.
@@ -320,7 +332,8 @@ impl Object {
 
         let was_kept =
             |edit: &Edit| edit.is_protected() && edit.kept_at().is_some_and(|at| at < read_at);
-        if status.has_failed_on(id, &self.served.kind) && self.edits.iter().any(was_kept) {
+        let has_failed = status.has_failed_on(id, &self.served.kind);
+        if has_failed && self.edits.iter().any(was_kept) {
             self.release();
             self.notices.push(Notice::RunFailed);
         }
@@ -334,7 +347,10 @@ impl Object {
             .upgraded_at
             .zip(repair.stale_until)
             .is_some_and(|(upgraded, stale)| upgraded <= stale);
-        status.applies(id, &self.served.kind).then_some(is_stale)
+        // Flux repeats a failed upgrade only as often as the release says, by default never.
+        let is_stalled = has_failed && matches!(status.failure, Some(Failure::Helm(_)));
+        let is_forced = is_stale || is_stalled;
+        status.applies(id, &self.served.kind).then_some(is_forced)
     }
 
     /// Ends the edits that an idle applier has, or will have in its next run.
@@ -410,10 +426,9 @@ impl Object {
                 .lost
                 .iter()
                 .any(|field| !is_live(field) && (!is_reached || has_old_value(field)));
-            let is_new = is_reverted && !edit.is_reverted;
             is_replaced |=
-                is_new && edit.commit().is_none() && !edit.lost.iter().all(has_old_value);
-            is_news |= is_new;
+                is_reverted && edit.commit().is_none() && !edit.lost.iter().all(has_old_value);
+            is_news |= is_reverted && !edit.is_reverted;
             edit.is_reverted = is_reverted;
         }
         self.notices.extend(is_news.then_some(Notice::Reverted));

@@ -347,6 +347,33 @@ fn a_colleagues_value_wins_and_the_unpushed_edit_yields() {
 }
 
 #[test]
+fn an_unpushed_edit_also_yields_to_a_value_that_follows_its_revert() {
+    let mut world = World::beside_flux();
+    world.edit("fix");
+    world.apply("old");
+    world.pass(TIMEOUT);
+    world.apply("old");
+    world.apply("release");
+    assert!(world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
+}
+
+#[test]
+fn a_repeated_fix_is_protected_until_the_review_of_the_first_one_ends() {
+    let mut world = World::beside_flux();
+    let first = world.edit("fix");
+    world.propose(first, 1);
+    world.apply("old");
+    world.pass(TIMEOUT);
+    assert_eq!(world.apply("old"), "old");
+
+    let again = world.edit("fix");
+    world.report(again, Outcome::Unchanged);
+    assert_eq!(world.apply("old"), "fix");
+    world.end_pull_request(ProposalState::Withdrawn);
+    assert_eq!(world.apply("old"), "old");
+}
+
+#[test]
 fn a_reverted_edit_is_reported_until_its_commit_brings_it_back() {
     let mut world = World::beside_flux();
     let edit = world.edit("fix");
@@ -433,7 +460,7 @@ fn an_edit_without_a_commit_gets_a_run_only_if_it_was_kept_or_rejected_by_a_revi
             world.propose(edit, 100);
             world.end_pull_request(ProposalState::Withdrawn);
         } else {
-            world.report(edit, Outcome::NoCommit);
+            world.report(edit, Outcome::Refused);
         }
         world.read();
         assert_eq!(world.take_requests().len(), expected);
@@ -469,6 +496,19 @@ fn a_run_that_fails_on_a_kept_field_ends_its_protection() {
         (vec![false], vec![Notice::RunFailed])
     );
     assert_eq!(world.apply("old"), "old");
+}
+
+#[test]
+fn an_upgrade_that_fails_on_a_kept_field_is_forced_also_with_drift_detection() {
+    let mut world = World::beside_helm();
+    world.upgraded_at = None;
+    world.edit("fix");
+    world.apply("old");
+    let message = r#"cannot patch "settings" with kind ConfigMap: it is invalid"#;
+    world.failure = Some(Failure::Helm(message.to_owned()));
+    world.read();
+    world.read();
+    assert_eq!(world.take_requests(), [true]);
 }
 
 #[test]
@@ -549,8 +589,8 @@ fn an_undone_edit_forces_no_upgrade() {
     let fix = world.edit("fix");
     world.apply("old");
     let undo = world.edit("old");
-    world.report(fix, Outcome::NoCommit);
-    world.report(undo, Outcome::NoCommit);
+    world.report(fix, Outcome::Unchanged);
+    world.report(undo, Outcome::Unchanged);
     world.read();
     assert!(world.take_requests().is_empty());
 }

@@ -66,7 +66,12 @@ pub(super) fn a_revert_wins_before_with_and_after_the_fetch(site: &Site) -> Resu
 pub(super) fn a_colleagues_commit_of_the_same_field_wins(site: &Site) -> Result<()> {
     let plain = named("plain");
     site.configure("10m", "10m")?;
-    site.scale(plain, 9)?;
+    let since = site.cluster.version()?;
+    site.scale(plain, 0)?;
+    site.release(plain, "beside-zero")?;
+    site.wait_for_release(plain, "beside-zero")?;
+    ensure!(!site.was_reverted(plain, 0, since)?, "zero was not kept");
+
     site.company
         .push("sed -i 's/replicas: .*/replicas: 2/' apps/plain/production/web.yaml")?;
     site.poll()?;
@@ -75,7 +80,7 @@ pub(super) fn a_colleagues_commit_of_the_same_field_wins(site: &Site) -> Result<
 
     site.close_windows(&[plain])?;
     site.wait_for_pushes()?;
-    site.company.assert_unwritten("replicas: 9")
+    site.company.assert_unwritten("replicas: 0")
 }
 
 pub(super) fn a_release_that_is_invalid_with_a_fix_ends_its_protection(site: &Site) -> Result<()> {
