@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::sync::Arc;
 
+use manifests::plan::{Defaults, wanted_whole};
 use model::edit::OldValue;
 use model::sanitize::sanitize;
 use model::{CommitId, Delay, Edit, FieldPath, LiveObject, ServedType, Timing, TypeId};
@@ -115,6 +116,39 @@ fn verdict(history: &str, edit: &Edit) -> String {
         Verdict::Merged(text) => format!("merged {text}"),
         Verdict::GitStays => "stays".to_owned(),
         Verdict::Overwrites(commit) => format!("overwrites{}", number(commit)),
+    }
+}
+
+#[test]
+fn a_scale_to_zero_is_compared_although_its_count_has_no_manager() {
+    let deployment = |count: u32| {
+        let metadata = json!({"name": "web", "namespace": "shop"});
+        json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {"replicas": count}})
+    };
+    let mut stopped = deployment(0);
+    stopped["metadata"]["managedFields"] =
+        json!([{"manager": "kustomize-controller", "fieldsV1": {"f:spec": {"f:template": {}}}}]);
+    let live = LiveObject {
+        served: Arc::new(ServedType {
+            type_id: TypeId::new("apps", "deployments"),
+            version: "v1".to_owned(),
+            kind: "Deployment".to_owned(),
+            namespaced: true,
+            sensitive: false,
+        }),
+        value: stopped.as_object().unwrap().clone(),
+    };
+    let field = FieldPath::of_keys(&["spec", "replicas"]);
+    let edit = Edit::of(&sanitize(&live).unwrap(), Some(vec![field.clone()]))
+        .with_old_values(vec![OldValue::of(&field, &deployment(3))]);
+    assert!(edit.has_unowned_replicas());
+
+    for (count, expected) in [(3, [true, false]), (0, [false, true]), (2, [false, false])] {
+        let commit = Rendering::new(Some(deployment(count)), Some(&edit), |rendered, state| {
+            wanted_whole(rendered, state, &Defaults::default())
+        });
+        let sides = [Rendering::has_old, Rendering::has_new];
+        assert_eq!(sides.map(|has| has(&commit, Some(&edit), &field)), expected);
     }
 }
 
