@@ -46,6 +46,11 @@ pub(super) fn hot_fix(platform: &Platform) -> Result<()> {
         let get = "kubectl get deployment/web -n shop -o jsonpath={.metadata.generation}";
         Ok(alice.run(get)?.parse()?)
     };
+    // The autoscaler's first write also counts as a generation.
+    alice.until(
+        "kubectl get deployment/web -n shop -o jsonpath='replicas={.spec.replicas}'",
+        &["replicas=2"],
+    )?;
     let before = generation()?;
     alice.follow(HOT_FIX, "kubectl set image")?;
     platform.reconcile("kustomization/web")?;
