@@ -17,7 +17,7 @@ use crate::interrupt::Interrupt;
 const FIX: &str = "kubectl set image deployment/web -n shop web=example.com/web:1.2.1";
 const RECONCILE: &str =
     "kubectl annotate kustomization/web -n flux-system reconcile.fluxcd.io/requestedAt=now";
-const HOLDS: &str = "kubectl reverser status | grep ^Held";
+const KEPT: &str = "kubectl reverser status | grep ^Kept";
 const LIVE_VALUE: &str = r#"kubectl get deployment/web -n shop -o jsonpath='{..image}{"\n"}'"#;
 const COMMIT: &str = "git pull -q && git show --format='%h %an: %s' -U1";
 const STATUS: &str = "kubectl reverser status -n shop";
@@ -46,10 +46,10 @@ fn record(platform: &Platform) -> Result<Cast> {
     show(&mut cast, FIX, &[])?;
     let generation = platform.run(GENERATION)?;
 
-    cast.caption("A run of Flux would revert the fix now, so it has to wait.");
+    cast.caption("Flux runs with the old commit, and the edited field is kept.");
     show(&mut cast, RECONCILE, &[])?;
-    platform.wait_to_read(HOLDS, "shop/web")?;
-    show(&mut cast, HOLDS, &["shop/web"])?;
+    platform.wait_to_read(KEPT, "shop/web")?;
+    show(&mut cast, KEPT, &["shop/web"])?;
     show(&mut cast, LIVE_VALUE, &["web:1.2.1"])?;
 
     platform.wait_to_read(STATUS, "deployed from")?;
