@@ -39,7 +39,7 @@ pub struct Keeper {
     running: JoinSet<Done>,
     /// The appliers with a running fetch, each with the order that follows it.
     fetches: BTreeMap<FetchKey, Option<FetchOrder>>,
-    /// What the change log was last told.
+    /// What was last written to the change log.
     liveness: BTreeMap<(TargetKey, RowKey), Option<Liveness>>,
     /// What the store is known to have. A new one counts as empty, so that an idle operator writes none.
     saved: Option<Encoded>,

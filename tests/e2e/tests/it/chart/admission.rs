@@ -23,9 +23,18 @@ fn entry() -> Value {
 
 /// Replaces the entries of the configuration as the operator.
 fn register(cluster: &Cluster, entry: &Value) -> anyhow::Result<String> {
+    replace_entries(cluster, &format!("{KIND}/{NAME}"), &json!([entry]))
+}
+
+/// The same for any webhook configuration.
+pub(super) fn replace_entries(
+    cluster: &Cluster,
+    name: &str,
+    entries: &Value,
+) -> anyhow::Result<String> {
     let admin = cluster.admin();
-    let mut configuration = admin.json(&["get", KIND, NAME])?;
-    configuration["webhooks"] = json!([entry]);
+    let mut configuration = admin.json(&["get", name])?;
+    configuration["webhooks"] = entries.clone();
     let replace = [
         "replace",
         "--validate=false",

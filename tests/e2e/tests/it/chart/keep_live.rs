@@ -142,19 +142,7 @@ fn the_operator_can_only_request_a_reconcile_unless_claims_need_more() -> Result
 
 /// Replaces the entries of the mutating configuration as the operator.
 fn register(cluster: &Cluster, entries: &Value) -> Result<String> {
-    let mut configuration = cluster.admin().json(&["get", MUTATING])?;
-    configuration["webhooks"] = entries.clone();
-    let replace = [
-        "replace",
-        "--validate=false",
-        "--as",
-        SERVICE_ACCOUNT,
-        "-f",
-        "-",
-    ];
-    cluster
-        .admin()
-        .run_with_input(&replace, &configuration.to_string())
+    super::admission::replace_entries(cluster, MUTATING, entries)
 }
 
 #[test]

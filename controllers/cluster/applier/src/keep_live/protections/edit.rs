@@ -10,7 +10,7 @@ use status_store::change_log::{ProposedCommit, RowKey};
 
 /// Ends an edit whose end is never reported, such as that of an abandoned pull request.
 const MAX_AGE: Millis = 7 * 24 * 3_600_000;
-/// How long after its push or merge the editor is still told of a revert.
+/// How long after its push or merge a revert is still reported to the editor.
 const REPORT_TIME: Millis = 3_600_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -167,7 +167,7 @@ impl Edit {
         !self.fields.is_empty() && self.landed().is_none_or(|landed| !landed.is_finished)
     }
 
-    /// Returns whether its editor would be told of a revert.
+    /// Returns whether a revert would be reported to its editor.
     pub(super) fn is_followed(&self) -> bool {
         !self.fields.is_empty() || !self.lost.is_empty()
     }

@@ -46,7 +46,7 @@ pub struct Review {
     /// The resourceVersion that it replaces.
     pub old_version: u64,
     pub fields: Vec<EditedField>,
-    /// Without protection, its editor is still told of a revert.
+    /// Without protection, a revert is still reported to its editor.
     pub is_protected: bool,
 }
 
@@ -134,7 +134,7 @@ pub(super) enum Job {
     Notify(Notice, ResourceId, LiveReference),
 }
 
-/// What people are told about an object.
+/// What is reported about an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Notice {
     Expired,
