@@ -225,6 +225,8 @@ fn appliers_go_on_beside_an_operator_that_hangs_or_is_killed(site: &mut Site) ->
         site.wait_for_release(plain, signal)?;
 
         if signal == "STOP" {
+            // The same run writes the Deployment later, and a resumed operator would still keep the fix.
+            site.wait_for_replicas(&[plain], 2)?;
             site.company.run(&format!("kill -CONT {operator}"))?;
             site.wait_to_tell(plain, "reverted, waits for its push")?;
             site.close_windows(&[plain])?;
