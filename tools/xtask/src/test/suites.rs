@@ -15,7 +15,7 @@ use crate::build::succeeds;
 use crate::image;
 
 /// The commit that the suite `rolling-update` starts from.
-const PREVIOUS_COMMIT: &str = "f52f06eaa0dc97297e519d8d6df8ac5e5757bfed";
+const PREVIOUS_COMMIT: &str = "6c82ef129284f20ca72c873dd79477dfed64161f";
 
 /// Filters for the end-to-end tests that the default run leaves to the suite `end-to-end`. It keeps a path through each feature.
 #[rustfmt::skip]
