@@ -5,6 +5,8 @@ COPY image/licenses.sh /
 RUN /licenses.sh /licenses helm /go/bin/helm
 
 FROM docker.io/library/rust:1.95.0-bookworm AS build
+# Overrides rust-toolchain.toml, for whose linters rustup would need its download server.
+ENV RUSTUP_TOOLCHAIN=$RUST_VERSION
 WORKDIR /src
 COPY --from=build-helm /go/bin/helm /helm
 COPY --from=build-helm /licenses /rootfs/licenses
@@ -26,5 +28,8 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry,sharing=locked \
 # `cargo xtask image` runs this stage alone, with a directory in place of the stage above.
 FROM scratch
 COPY --from=build /rootfs /
+LABEL org.opencontainers.image.title="GitOps Reverser" \
+      org.opencontainers.image.description="Commits live edits of Kubernetes objects to Git" \
+      org.opencontainers.image.licenses="Apache-2.0"
 USER 65532:65532
 ENTRYPOINT ["/gitops-reverser"]

@@ -13,6 +13,8 @@ image:
   repository: localhost/gitops-reverser
   # -- Defaults to the chart's appVersion.
   tag: ""
+  # -- Pins the image, such as sha256:0123… The tag is then only a label.
+  digest: ""
   pullPolicy: IfNotPresent
 
 imagePullSecrets: []

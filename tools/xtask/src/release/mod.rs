@@ -36,6 +36,9 @@ pub(crate) enum Step {
     Chart {
         /// The default of `image.repository`.
         repository: String,
+        /// The chart's home and source, such as `https://github.com/OWNER/REPO`.
+        #[arg(long)]
+        url: Option<String>,
     },
     /// Write the Krew manifest for the archives in target/dist.
     Krew {
@@ -63,7 +66,7 @@ pub(crate) fn run(step: &Step) -> Result<ExitCode> {
             Some(binary) => archive(binary, &dist),
             None => archive(&build_binaries()?, &dist),
         },
-        Step::Chart { repository } => package_chart(repository, &dist),
+        Step::Chart { repository, url } => package_chart(repository, url.as_deref(), &dist),
         Step::Krew { url } => {
             let manifest = krew::manifest(url, VERSION, &checksums(&dist)?)?;
             write(&dist.join(krew::FILE), &manifest)
@@ -149,7 +152,9 @@ fn archive(operator: &Path, dist: &Path) -> Result<()> {
     Ok(())
 }
 
-fn package_chart(repository: &str, dist: &Path) -> Result<()> {
+fn package_chart(repository: &str, url: Option<&str>, dist: &Path) -> Result<()> {
+    let mut metadata = chart_file("Chart.yaml")?;
+    metadata.extend(url.map(|url| format!("home: {url:?}\nsources: [{url:?}]\n")));
     let values = with_repository(&chart_file("values.yaml")?, repository)?;
     let tools = Tools::ensure(&[Tool::Helm])?;
     build::with_scratch("chart", |scratch| {
@@ -160,6 +165,7 @@ fn package_chart(repository: &str, dist: &Path) -> Result<()> {
                 .arg(root().join(CHART))
                 .arg(&copy),
         )?;
+        fs::write(copy.join("Chart.yaml"), metadata)?;
         fs::write(copy.join("values.yaml"), values)?;
         fs::copy(root().join(LICENSE), copy.join(LICENSE))?;
         let mut helm = Command::new(tools.path(Tool::Helm)?);

@@ -24,6 +24,18 @@ fn the_chart_passes_helm_lint() {
 }
 
 #[test]
+fn a_digest_pins_the_image() {
+    let digest = format!("sha256:{}", "0a".repeat(32));
+    let values = json!({"image": {"repository": "reverser", "tag": "1", "digest": digest}});
+    let chart = render(&Helm::new().unwrap(), &Release::default(), &values).unwrap();
+    let deployment = chart.object("Deployment", "gitops-reverser").unwrap();
+    let container = &deployment["spec"]["template"]["spec"]["containers"][0];
+    assert_eq!(container["image"], format!("reverser:1@{digest}"));
+
+    assert!(refusal(&json!({"image": {"digest": "0a0a"}})).contains("digest"));
+}
+
+#[test]
 fn values_that_contradict_each_other_are_refused() {
     let admission = json!({"admission": {"enabled": true}});
     let cases = [
