@@ -78,7 +78,11 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-      - run: docker build --build-arg GITOPS_REVERSER_COMMIT --tag localhost/candidate .
+      - run: |
+          docker build --build-arg GITOPS_REVERSER_COMMIT --tag localhost/candidate \
+            --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" \
+            --label "org.opencontainers.image.revision=$GITHUB_SHA" \
+            --label "org.opencontainers.image.version=${GITHUB_REF_NAME#v}" .
       - name: Start the operator and Helm, as restricted as in a Pod
         run: |
           start() { docker run --rm --read-only --cap-drop ALL --network none "$@"; }
@@ -152,7 +156,7 @@ jobs:
           pattern: dist-*
           merge-multiple: true
           path: target/dist
-      - run: cargo xtask release chart "$REPOSITORY"
+      - run: cargo xtask release chart "$REPOSITORY" --url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: cargo xtask release krew "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
       - run: cargo xtask release checksums
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
@@ -195,6 +199,8 @@ jobs:
     timeout-minutes: 15
     permissions:
       packages: write
+    outputs:
+      digest: ${{ steps.pushed.outputs.digest }}
     env:
       REPOSITORY: ${{ needs.check.outputs.repository }}
     steps:
@@ -205,19 +211,30 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
       # Without `charts`, the chart would take the image's name and tag.
-      - run: helm push gitops-reverser-*.tgz "oci://${REPOSITORY%/*}/charts"
+      - id: pushed
+        shell: bash
+        run: |
+          helm push gitops-reverser-*.tgz "oci://${REPOSITORY%/*}/charts" 2>&1 | tee pushed.log
+          digest=$(grep --only-matching --max-count=1 'sha256:[0-9a-f]*' pushed.log)
+          echo "digest=$digest" >>"$GITHUB_OUTPUT"
 
   provenance:
-    needs: [check, push-image]
+    needs: [check, push-image, push-chart]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
       attestations: write
       id-token: write
+      packages: write
+    env:
+      REPOSITORY: ${{ needs.check.outputs.repository }}
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
           name: release
+      - run: docker login --username "$GITHUB_ACTOR" --password-stdin ghcr.io <<<"$TOKEN"
+        env:
+          TOKEN: ${{ github.token }}
       - uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
         with:
           subject-checksums: SHA256SUMS
@@ -225,9 +242,18 @@ jobs:
         with:
           subject-name: ${{ needs.check.outputs.repository }}
           subject-digest: ${{ needs.push-image.outputs.digest }}
+          push-to-registry: true
+      - uses: sigstore/cosign-installer@faadad0cce49287aee09b3a48701e75088a2c6ad # v4.0.0
+        with:
+          # Older versions of Flux do not read the signatures of Cosign 3.
+          cosign-release: v2.6.1
+      - run: cosign sign --yes "$REPOSITORY@$IMAGE_DIGEST" "${REPOSITORY%/*}/charts/gitops-reverser@$CHART_DIGEST"
+        env:
+          IMAGE_DIGEST: ${{ needs.push-image.outputs.digest }}
+          CHART_DIGEST: ${{ needs.push-chart.outputs.digest }}
 
   draft-release:
-    needs: [push-chart, provenance]
+    needs: provenance
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

@@ -9,7 +9,6 @@ permissions:
   contents: read
 
 jobs:
-  # The container lacks what node, sops and rolling-update need: a host's privileges, micromamba, and the history.
   suites:
     uses: ./.github/workflows/test.yaml
     with:
@@ -21,7 +20,8 @@ jobs:
         "test --suite journal", "test --suite wire", "test --suite contention", "test --suite branches",
         "test --suite sources", "test --suite soak", "test --suite differential", "test --suite properties",
         "test --suite planner", "test --suite kustomize", "test --suite corpus", "test --suite fuzz",
-        "test --suite keep-live", "test --suite licences",
+        "test --suite keep-live", "test --suite licences", "test --suite node", "test --suite sops",
+        "test --suite rolling-update",
         "test --new-seeds --suite simulation --suite properties --suite planner --suite kustomize --suite fuzz"
         ]
 

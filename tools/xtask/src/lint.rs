@@ -38,6 +38,7 @@ pub(crate) fn run() -> Result<ExitCode> {
 fn shellcheck() -> Result<()> {
     let scripts = [
         ".ci/run",
+        ".github/install-micromamba.sh",
         "image/licenses.sh",
         "image/rootfs.sh",
         "tests/node/node.sh",
