@@ -9,7 +9,7 @@ use supervisor::Mirror;
 pub(crate) fn sanitize(mirror: &Mirror, live: &LiveObject) -> Result<DesiredObject, LeftOut> {
     mirror.config.capture.sanitize(
         live,
-        FolderKind::shared_if(mirror.config.coordination.is_some()),
+        FolderKind::owned_if(mirror.config.coordination.is_some()),
     )
 }
 

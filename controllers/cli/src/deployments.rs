@@ -167,7 +167,7 @@ impl Deployments {
     }
 
     /// Says which appliers deploy a folder, if they belong to several clusters.
-    pub(crate) fn shared_by_clusters(
+    pub(crate) fn deployed_to_clusters(
         &self,
         readers: &Readers,
         tree: FileTree<'_>,

@@ -184,7 +184,7 @@ impl Types {
         }
         match policy.capture.sanitize(
             &live,
-            FolderKind::shared_if(policy.sharing.is_some() || policy.edits_helm_values),
+            FolderKind::owned_if(policy.sharing.is_some() || policy.edits_helm_values),
         ) {
             Ok(desired) => Given::Desired(Arc::new(desired)),
             Err(left_out) => Given::LeftOut(identity(&live).ok(), live.value, left_out),

@@ -240,9 +240,9 @@ pub(super) fn report(
             manifests::text_check::passwords::WARNING
         )
     }));
-    if !outcome.shared_builds.is_empty() {
+    if !outcome.affected_builds.is_empty() {
         let builds: Vec<&str> = outcome
-            .shared_builds
+            .affected_builds
             .iter()
             .map(model::FolderPath::as_str)
             .collect();

@@ -198,8 +198,9 @@ impl PlanInputs {
     }
 
     fn classify(&mut self, object: Map<String, Value>) -> Given {
-        let (is_shared, has_helm) = (self.policy.sharing.is_some(), self.policy.edits_helm_values);
-        if !is_shared && !has_helm {
+        let (has_sharing, has_helm) =
+            (self.policy.sharing.is_some(), self.policy.edits_helm_values);
+        if !has_sharing && !has_helm {
             return self.types.given(object, &self.policy);
         }
         let ownership = Ownership::of(&object);
@@ -210,7 +211,7 @@ impl PlanInputs {
         };
         match self.types.given(object, &self.policy) {
             Given::Desired(object) => {
-                let is_other = is_shared
+                let is_other = has_sharing
                     && object
                         .applier()
                         .is_some_and(|mark| self.applier.as_ref().is_none_or(|it| !it.owns(mark)));

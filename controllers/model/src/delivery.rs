@@ -164,7 +164,7 @@ pub enum Adoption {
     Listed(BTreeSet<ResourceId>),
     /// A controller has adopted a mirrored object.
     Adopted(ResourceId),
-    /// An owned object has lost its controller, or is gone.
+    /// An object has lost its controller, or is gone.
     Released(ResourceId),
     /// All objects that cannot be read, each with its problem.
     Malformed(Vec<(ResourceId, String)>),

@@ -42,7 +42,7 @@ macro_rules! name_type {
             ///
             /// # Errors
             /// Returns the rule that the name breaks.
-            pub fn shared(value: &Arc<str>) -> Result<Self, InvalidName> {
+            pub fn from_arc(value: &Arc<str>) -> Result<Self, InvalidName> {
                 match $check(value) {
                     Ok(()) => Ok(Self(Arc::clone(value))),
                     Err(rule) => {

@@ -417,32 +417,38 @@ async fn reconcile_everything(
     crate::checkpoints::await_restored(&context).await;
     context.stores_ready.cancel();
     let guard = Guard::new(&context);
-    let shared = || Arc::clone(&context);
+    let own_context = || Arc::clone(&context);
     let stores = &context.stores;
     let git_providers =
-        Arc::new(guard.wrap(git_provider::GitProviders(shared()), Wake::GitProvider));
+        Arc::new(guard.wrap(git_provider::GitProviders(own_context()), Wake::GitProvider));
     let git_receivers = Arc::new(FirstPass::new(
-        guard.wrap(git_receiver::GitReceivers(shared()), Wake::GitReceiver),
+        guard.wrap(git_receiver::GitReceivers(own_context()), Wake::GitReceiver),
         object_keys(stores.git_receivers.state()),
     ));
     let git_branches = Arc::new(FirstPass::new(
-        guard.wrap(git_branch::GitBranches(shared()), Wake::GitBranch),
+        guard.wrap(git_branch::GitBranches(own_context()), Wake::GitBranch),
         object_keys(stores.git_branches.state()),
     ));
     let kube_providers = Arc::new(FirstPass::new(
-        guard.wrap(kube_provider::KubeProviders(shared()), Wake::KubeProvider),
+        guard.wrap(
+            kube_provider::KubeProviders(own_context()),
+            Wake::KubeProvider,
+        ),
         object_keys(stores.kube_providers.state()),
     ));
     let cluster_rules = Arc::new(guard.wrap(
-        watch_rule::ClusterWatchRules(shared()),
+        watch_rule::ClusterWatchRules(own_context()),
         Wake::ClusterWatchRule,
     ));
     let git_targets = Arc::new(FirstPass::new(
-        guard.wrap(git_target::GitTargets(shared()), Wake::GitTarget),
+        guard.wrap(git_target::GitTargets(own_context()), Wake::GitTarget),
         object_keys(stores.git_targets.state()),
     ));
-    let claims = Arc::new(guard.wrap(applier_claim::ApplierClaims(shared()), Wake::ApplierClaim));
-    let watch_rules = Arc::new(guard.wrap(watch_rule::WatchRules(shared()), Wake::WatchRule));
+    let claims = Arc::new(guard.wrap(
+        applier_claim::ApplierClaims(own_context()),
+        Wake::ApplierClaim,
+    ));
+    let watch_rules = Arc::new(guard.wrap(watch_rule::WatchRules(own_context()), Wake::WatchRule));
     let first_pass = async {
         git_receivers.finished().await;
         git_branches.finished().await;

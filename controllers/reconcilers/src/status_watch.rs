@@ -204,8 +204,8 @@ fn branch_wakes(key: &GitBranchKey, before: Option<&BranchView>, now: &BranchVie
     if let Some(within) = before.map_or(Some(READY_DEBOUNCE), |before| status_due(before, now)) {
         wakes.insert(Wake::GitBranch(NamespacedName::from(key)), within);
     }
-    let shared = |view: &BranchView| (view.publication.clone(), view.intake);
-    let all = before.is_none_or(|before| shared(before) != shared(now));
+    let common = |view: &BranchView| (view.publication.clone(), view.intake);
+    let all = before.is_none_or(|before| common(before) != common(now));
     let before = before.map(|before| &before.targets);
     for (key, view) in &now.targets {
         let old = before.and_then(|before| before.get(key));

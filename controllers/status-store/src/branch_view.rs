@@ -280,7 +280,7 @@ pub struct TargetView {
     pub gaps: BTreeMap<Collection, Gap>,
     /// The documents that those gaps left.
     pub unobserved: Option<Unobserved>,
-    /// Set if the folder is shared with an applier.
+    /// Set if people own the folder, like `status.sharing`. It may have no applier.
     pub shared: Option<crate::SharedView>,
     pub read_request: crate::ReadRequest,
 }

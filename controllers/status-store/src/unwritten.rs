@@ -104,7 +104,7 @@ impl Unwritten {
     }
 
     /// Returns the kind that an entry gets when it is read from a status, which does not store that.
-    pub fn restored_kind(&self, is_shared: bool) -> UnwrittenKind {
+    pub fn restored_kind(&self, is_owned: bool) -> UnwrittenKind {
         let is_found_again = match self.refusal.code {
             RefusalCode::MissingField => true,
             // Without fields, it may be about an object that has no document to compare with.
@@ -114,7 +114,7 @@ impl Unwritten {
         match self.refusal.object {
             None => UnwrittenKind::Period,
             Some(_) if self.is_deletion => UnwrittenKind::Deletion,
-            Some(_) if is_shared && is_found_again => UnwrittenKind::Difference,
+            Some(_) if is_owned && is_found_again => UnwrittenKind::Difference,
             // The object only lacks a document, and a snapshot has to write that once the file is repaired.
             Some(_) if self.refusal.code == RefusalCode::UnreadableFile => UnwrittenKind::Refused,
             Some(_) => UnwrittenKind::Fields,

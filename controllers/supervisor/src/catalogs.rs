@@ -33,7 +33,7 @@ pub(crate) struct Cluster {
     pub(crate) catalog: Reader<TypeCatalogView>,
     pub(crate) connection: Connection,
     pub(crate) settings: Arc<source::Settings>,
-    pub(crate) is_shared: bool,
+    pub(crate) is_owned: bool,
     pub(crate) appliers: Option<source::ApplierLookup>,
     /// Set if the target edits Helm values.
     pub(crate) charts: Option<ChartAccess>,
@@ -105,8 +105,8 @@ impl CatalogsByTarget {
             return Some(known.clone());
         }
         // The targets of one cluster share a catalog.
-        let shared = read.values().find(|other| Arc::ptr_eq(&other.view, &view));
-        let known = shared.cloned().unwrap_or_else(|| Known::of(view, known));
+        let reused = read.values().find(|other| Arc::ptr_eq(&other.view, &view));
+        let known = reused.cloned().unwrap_or_else(|| Known::of(view, known));
         let mut read = BTreeMap::clone(&read);
         read.insert(target.clone(), known.clone());
         self.read.store(Arc::new(read));
@@ -255,7 +255,7 @@ impl Catalogs for CatalogsByTarget {
             .look_up(served, namespace, name, &cluster.settings);
         let objects = tokio::runtime::Handle::current().block_on(list)?;
         let mark = |object: DesiredObject| match &cluster.appliers {
-            Some(appliers) if cluster.is_shared => appliers.mark_other(object),
+            Some(appliers) if cluster.is_owned => appliers.mark_other(object),
             _ => object,
         };
         Ok(objects.into_iter().map(mark).collect())

@@ -8,7 +8,7 @@ use status_store::{BranchView, Publisher, Reader, SourceView};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use writer::cycle::{GitContext, Inspection};
-use writer::journal::{Backup, FileStore, Journal, JournalKey, Owner, SharedJournals, Store};
+use writer::journal::{Backup, ExternalJournals, FileStore, Journal, JournalKey, Owner, Store};
 use writer::shell::Dependencies;
 use writer::{BranchActor, BranchHandle, HostLimiter, Proposal};
 
@@ -35,7 +35,7 @@ pub(crate) struct Lookups {
     pub(crate) keys: Keys,
     pub(crate) fence: Option<Arc<dyn writer::cycle::Fence>>,
     /// `None` keeps the journals in the data directory.
-    pub(crate) shared_journals: Option<SharedJournals>,
+    pub(crate) external_journals: Option<ExternalJournals>,
     /// The copy of the journals in the data directory.
     pub(crate) backup: Option<Backup>,
     pub(crate) mirrors: Mirrors,
@@ -46,7 +46,7 @@ pub(crate) struct Lookups {
 impl Lookups {
     pub(crate) fn journal_store(&self, term: &Term, uid: &model::Uid) -> Box<dyn Store> {
         let file = FileStore::new(&stores::journal_of(&term.directory, uid));
-        match (&self.shared_journals, &self.backup) {
+        match (&self.external_journals, &self.backup) {
             (Some(journals), _) => journals.open(uid),
             (None, Some(backup)) => backup.open(uid, file),
             (None, None) => Box::new(file),
@@ -72,7 +72,7 @@ impl Default for Lookups {
             catalogs: CatalogsByTarget::default(),
             keys: Keys::default(),
             fence: None,
-            shared_journals: None,
+            external_journals: None,
             backup: None,
             mirrors: Mirrors::default(),
             host_limiter: Arc::new(HostLimiter::new(

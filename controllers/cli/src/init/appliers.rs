@@ -73,7 +73,7 @@ impl<'a> Appliers<'a> {
     }
 
     /// Names the appliers if one commit would change several instances of the application.
-    pub(super) fn shared_by_instances(&self) -> Option<String> {
+    pub(super) fn deployed_as_instances(&self) -> Option<String> {
         self.repeated(|one, other| one.deployment.source == other.deployment.source)
     }
 

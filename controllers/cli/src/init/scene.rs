@@ -206,8 +206,8 @@ impl Scene<'_> {
         options.applied = appliers.builds(options.namespace.as_ref())?;
 
         if let Some(problem) = deployments
-            .shared_by_clusters(&deployments.readers(tree, None)?, tree, &options.path)
-            .or_else(|| appliers.shared_by_instances())
+            .deployed_to_clusters(&deployments.readers(tree, None)?, tree, &options.path)
+            .or_else(|| appliers.deployed_as_instances())
         {
             if !self.arguments.shared && !self.arguments.pull_request {
                 return Err(format!(

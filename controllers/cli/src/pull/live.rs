@@ -177,7 +177,7 @@ impl Live {
                     .as_ref()
                     .is_none_or(|selector| selector.matches(|key| label(&live, key)))
                 && capture
-                    .sanitize(&live, FolderKind::Shared)
+                    .sanitize(&live, FolderKind::Owned)
                     .is_ok_and(|object| {
                         object.applier().is_none() && capture.no_document_reason(&object).is_none()
                     });
@@ -253,7 +253,7 @@ impl Live {
 
         let rivals = homes().filter(|folders| adds_new && folders.len() > 1);
         let generated = left_out_by_wildcard(live).filter(|_| !has_document);
-        match generated.map_or_else(|| run.sanitize(live, FolderKind::shared_if(is_owned)), Err) {
+        match generated.map_or_else(|| run.sanitize(live, FolderKind::owned_if(is_owned)), Err) {
             Ok(mut object) if has_document || (adds_new && rivals.is_none()) => {
                 self.listed.insert(id.clone(), Rc::clone(entry));
                 let ownership = Ownership::of(&live.value);

@@ -60,7 +60,7 @@ pub(super) fn is_helms(live: &LiveObject) -> bool {
         ..Capture::default()
     };
     capture
-        .sanitize(live, FolderKind::Shared)
+        .sanitize(live, FolderKind::Owned)
         .is_ok_and(|object| capture.no_document_reason(&object) == Some(NoDocumentReason::Helm))
 }
 

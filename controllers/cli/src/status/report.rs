@@ -187,8 +187,8 @@ impl StatusReport {
                 });
                 beside.any(|shape| Some(shape.applier.to_string()) == row.applier)
             };
-            let owned = covered().find(|(_, row)| owner.is_some() && row.applier == owner);
-            owned
+            let of_owner = covered().find(|(_, row)| owner.is_some() && row.applier == owner);
+            of_owner
                 .or_else(|| only(covered()))
                 .or_else(|| only(covered().filter(|(_, row)| is_beside(row))))
                 .map(|(position, _)| position)

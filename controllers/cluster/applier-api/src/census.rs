@@ -552,12 +552,12 @@ fn has_applied_source(object: &Value) -> bool {
     fields.iter().all(|keys| {
         let value = keys.iter().fold(&object["spec"], |value, key| &value[key]);
         let is_owner = |entry: &&Value| {
-            let owned = keys
+            let managed = keys
                 .iter()
-                .fold(&entry["fieldsV1"]["f:spec"], |owned, key| {
-                    &owned[format!("f:{key}")]
+                .fold(&entry["fieldsV1"]["f:spec"], |managed, key| {
+                    &managed[format!("f:{key}")]
                 });
-            !owned.is_null()
+            !managed.is_null()
         };
         value.is_null() || entries.iter().any(is_owner)
     })

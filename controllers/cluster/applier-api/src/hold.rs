@@ -352,7 +352,7 @@ mod tests {
     #[test]
     fn a_suspend_or_sync_setting_declared_in_a_manifest_is_never_patched() {
         let flux = hold("Kustomization/f/a", "c");
-        let owned = |manager: &str, operation: &str| {
+        let managed = |manager: &str, operation: &str| {
             let fields = json!({"f:spec": {
                 "f:suspend": {}, "f:syncPolicy": {"f:automated": {"f:enabled": {}}},
             }});
@@ -362,12 +362,12 @@ mod tests {
             })
         };
         let elsewhere = Some(Reason::SuspendOwnedElsewhere);
-        assert_eq!(refusal(&flux, &owned("parent", "Apply")), elsewhere);
-        assert_eq!(refusal(&flux, &owned("helm", "Update")), elsewhere);
-        assert_eq!(refusal(&flux, &owned("flux", "Update")), None);
+        assert_eq!(refusal(&flux, &managed("parent", "Apply")), elsewhere);
+        assert_eq!(refusal(&flux, &managed("helm", "Update")), elsewhere);
+        assert_eq!(refusal(&flux, &managed("flux", "Update")), None);
 
         let argo = hold("Application/a/a", "c");
-        let mut application = owned("argocd-controller", "Update");
+        let mut application = managed("argocd-controller", "Update");
         assert_eq!(
             refusal(&argo, &application),
             Some(Reason::AutomatedSyncOwnedElsewhere)

@@ -63,9 +63,9 @@ pub enum RouteStatus {
 
 /// The fact index of the process. Cheap to clone.
 #[derive(Clone)]
-pub struct AuditSource(Arc<Shared>);
+pub struct AuditSource(Arc<Inner>);
 
-struct Shared {
+struct Inner {
     settings: Settings,
     metrics: Metrics,
     // Held for one lookup or one batch, never across an await.
@@ -93,7 +93,7 @@ impl AuditSource {
             delivered: false,
             transport_error: None,
         };
-        Self(Arc::new(Shared {
+        Self(Arc::new(Inner {
             settings,
             metrics,
             state: Mutex::new(state),

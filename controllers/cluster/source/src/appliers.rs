@@ -15,8 +15,8 @@ const UNMARKED_WAIT: Duration = Duration::from_secs(10);
 /// Knows the appliers of one target.
 pub trait Appliers: Send + Sync + 'static {
     /// Returns the role of an applier, once the target is declared accordingly. It never completes for a watch whose
-    /// `is_shared` is outdated, since that watch is about to be stopped.
-    fn role<'a>(&'a self, owner: &'a ApplierOwner, is_shared: bool) -> BoxFuture<'a, ApplierRole>;
+    /// `is_owned` is outdated, since that watch is about to be stopped.
+    fn role<'a>(&'a self, owner: &'a ApplierOwner, is_owned: bool) -> BoxFuture<'a, ApplierRole>;
 
     /// Returns the last known role, without a read.
     fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole>;
@@ -61,8 +61,8 @@ impl fmt::Debug for ApplierLookup {
 /// How the watches of a target treat appliers.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct ApplierSettings {
-    /// Whether the folder is shared, so that changes name their writer and their fields.
-    pub is_shared: bool,
+    /// Whether people own the folder, so that changes name their writer and their fields.
+    pub is_owned: bool,
     /// Which changes are captured.
     pub capture: Arc<model::Capture>,
     /// `None` while the target has no observer.

@@ -31,8 +31,8 @@ pub use parent::{Given, GivenObject, Parent};
 pub use positions::Positions;
 pub use reach::{Entry, Reach, Route};
 pub use readers::{
-    Access, Instances, Obstacle, OtherRoot, Others, Own, OwnRelease, Permission, Readers,
-    SharedFiles,
+    Access, ClosedFiles, Instances, Obstacle, OtherRoot, Others, Own, OwnRelease, Permission,
+    Readers,
 };
 pub use source::{OwnSources, Source};
 

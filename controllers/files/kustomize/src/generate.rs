@@ -25,17 +25,17 @@ pub(crate) fn generate(
     loader: &mut Loader<'_>,
 ) -> Result<Vec<(Object, Behavior)>, BuildError> {
     let kustomization = &reader.kustomization;
-    let shared = options(&kustomization.generator_options, reader.file);
+    let global = options(&kustomization.generator_options, reader.file);
     let mut objects = Vec::new();
     for (index, entry) in kustomization.generator_entries().enumerate() {
         let files = contents(reader, index, loader)?;
         let file = reader.file;
         let inputs = Entry { entry, file }.with(&files);
         let node = if index < kustomization.config_maps.len() {
-            generated(&inputs, &shared).map_err(|error| refused(reader, index, &error, loader))?
+            generated(&inputs, &global).map_err(|error| refused(reader, index, &error, loader))?
         } else {
             let secret_type = entry.secret_type.as_ref().map(|it| text(it, file));
-            generate_secret(&inputs, &shared, secret_type.as_ref()).map_err(|site| {
+            generate_secret(&inputs, &global, secret_type.as_ref()).map_err(|site| {
                 Issue::of_author(
                     Feature::RenderFailed,
                     location(loader.path(site.file).unwrap_or(&reader.path), loader.line_of(site), None),

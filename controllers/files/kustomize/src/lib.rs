@@ -200,7 +200,7 @@ impl Rendered {
     }
 
     /// Whether a build took it over from another one instead of rendering it again.
-    pub fn is_shared_with(&self, other: &Self) -> bool {
+    pub fn is_reused_from(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
@@ -240,7 +240,7 @@ impl Rendered {
 
     /// Whether it is as in an earlier build, apart from content hashes.
     pub fn is_unchanged_since(&self, before: &Self) -> bool {
-        self.is_shared_with(before)
+        self.is_reused_from(before)
             || self.node.says_as(&before.node)
             || (self.node.has_piece(&node::PieceSource::Hash)
                 && self.agrees_with(&before.node.to_value()))

@@ -67,9 +67,9 @@ fn spell_way(from: &FolderPath, to: Option<&RepoPath>) -> String {
         parts.map(str::to_owned).collect()
     };
     let (from, to) = (parts(from.as_repo_path()), parts(to));
-    let shared = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
-    let up = std::iter::repeat_n("..", from.len() - shared);
-    let down = to[shared..].iter().map(String::as_str);
+    let common = from.iter().zip(&to).take_while(|(a, b)| a == b).count();
+    let up = std::iter::repeat_n("..", from.len() - common);
+    let down = to[common..].iter().map(String::as_str);
     up.chain(down).collect::<Vec<_>>().join("/")
 }
 

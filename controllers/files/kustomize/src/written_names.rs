@@ -96,12 +96,12 @@ impl Render {
         let visible: Vec<&Rendered> = of_type.filter(is_visible).collect();
         let exact = visible.iter().find(|object| object.id.name == name);
         let object = exact.or_else(|| visible.iter().find(|object| object.is_generation(name)))?;
-        let is_shared = |name: &str| {
+        let is_ambiguous = |name: &str| {
             let mut others = visible.iter().filter(|other| other.id != object.id);
             others.any(|other| other.previous.iter().any(|id| id.name == name))
         };
         let mut names = object.previous.iter().map(|id| id.name.as_str());
-        names.find(|name| !is_shared(name))
+        names.find(|name| !is_ambiguous(name))
     }
 }
 

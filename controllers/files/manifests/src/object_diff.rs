@@ -92,11 +92,11 @@ impl DiffBase<'_> {
         let has_several = |line: &Line<'_>| {
             line.tag != ChangeTag::Equal && (line.text.contains(',') || line.text.contains("\\n"))
         };
-        let is_shared = match self.policy.edits_helm_values && folder.find(id).is_none() {
+        let has_other_objects = match self.policy.edits_helm_values && folder.find(id).is_none() {
             true => lines.iter().any(has_several),
             false => !others.is_empty(),
         };
-        if removes_foreign_line(&lines, &old[own.clone()], is_shared) {
+        if removes_foreign_line(&lines, &old[own.clone()], has_other_objects) {
             return Ok(format!("{header}Lines shared with other objects differ\n"));
         }
         Ok(header + &hunks(&lines, &own))
@@ -151,7 +151,7 @@ fn own_lines(lines: &[&str], start: usize, name: usize, others: &[usize]) -> Ran
 }
 
 /// Whether a diff would show a line of another object as removed.
-fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], is_shared: bool) -> bool {
+fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], has_other_objects: bool) -> bool {
     let own: HashSet<&str> = own.iter().copied().collect();
     let with_tag = |tag| lines.iter().filter(move |line| line.tag == tag);
     let mut foreign = with_tag(ChangeTag::Delete)
@@ -162,7 +162,7 @@ fn removes_foreign_line(lines: &[Line<'_>], own: &[&str], is_shared: bool) -> bo
             && with_tag(ChangeTag::Insert)
                 .any(|added| added.text.trim_end() == line.text.trim_end())
     };
-    foreign.any(|line| is_shared || only_gets_a_break(line))
+    foreign.any(|line| has_other_objects || only_gets_a_break(line))
 }
 
 /// Returns the indexes of the lines between the separators around a line, which is counted from 1.

@@ -88,7 +88,7 @@ fn decision_of<'o>(
     Some((&one.decision, outcome.refusal_of(one)))
 }
 
-fn is_for_sharing(refusal: &Refusal) -> bool {
+fn is_for_other_readers(refusal: &Refusal) -> bool {
     refusal.issue == Some(IssueKind::WriteFanIn)
 }
 
@@ -96,7 +96,7 @@ fn needs_route(route: &Route, id: &ResourceId, tree: FileTree<'_>, outcome: &Out
     let known = || route.parent.known_document(&route.child, tree.files);
     match decision_of(outcome, id) {
         Some((_, Some(refusal))) => {
-            is_for_sharing(refusal) || refusal.code == RefusalCode::SuppliedByApplier
+            is_for_other_readers(refusal) || refusal.code == RefusalCode::SuppliedByApplier
         }
         // The plan has used the live applier, which may lack an override that this edit takes back.
         Some((decision @ (Decision::NoChange | Decision::Edited { .. }), None)) => match known() {
@@ -181,13 +181,13 @@ impl Router<'_, '_> {
 
         let bare = self.route.deploy(tree, None)?;
         let in_files = bare.as_ref().and_then(|it| it.find(kind, namespace, name));
-        let is_shared = decision_of(self.outcome, id)
+        let has_other_readers = decision_of(self.outcome, id)
             .and_then(|it| it.1)
-            .is_some_and(is_for_sharing);
+            .is_some_and(is_for_other_readers);
         let may_override = |field: &FieldPath| {
             let mut supplied = self.outcome.supplied.iter();
             let is_supplied = supplied.any(|(of, it)| of == id && it.overlaps(field));
-            (is_shared && !is_supplied)
+            (has_other_readers && !is_supplied)
                 || in_files.is_some_and(|it| differ(field, &it.value, before))
         };
 
@@ -226,7 +226,7 @@ impl Router<'_, '_> {
     /// Returns the edit with a count that may be written; `None` if an autoscaler may have set it, or would fight it.
     fn with_count(&mut self, edit: &Edit, deployed: &Value) -> Option<Edit> {
         let has_new_count = edit.changed_fields()?.contains(&replicas());
-        if !has_new_count || (!edit.has_unowned_replicas() && has_count(deployed)) {
+        if !has_new_count || (!edit.has_unmanaged_replicas() && has_count(deployed)) {
             return Some(edit.clone());
         }
         let is_autoscaled =

@@ -38,7 +38,7 @@ fn latest(candidates: impl IntoIterator<Item = Candidate>) -> Option<Candidate> 
 }
 
 impl<A: HostApi> Adapter<A> {
-    pub(crate) fn shared(api: A, labels: &[String]) -> Arc<dyn Host> {
+    pub(crate) fn host(api: A, labels: &[String]) -> Arc<dyn Host> {
         let labels = labels.to_vec();
         Arc::new(Self { api, labels })
     }

@@ -113,13 +113,11 @@ pub fn connect(endpoint: &Endpoint, settings: &HostSettings) -> Result<Arc<dyn H
     check_labels(location.kind, labels)
         .map_err(|rule| format!("spec.pullRequests.labels: {rule}"))?;
     Ok(match location.kind {
-        HostKind::GitHub => Adapter::shared(GitHub::new(endpoint, location)?, labels),
-        HostKind::GitLab => Adapter::shared(GitLab::new(endpoint, location)?, labels),
-        HostKind::Gitea => Adapter::shared(Gitea::new(endpoint, location)?, labels),
-        HostKind::AzureDevOps => Adapter::shared(AzureDevOps::new(endpoint, location)?, labels),
-        HostKind::BitbucketCloud => {
-            Adapter::shared(BitbucketCloud::new(endpoint, location)?, labels)
-        }
+        HostKind::GitHub => Adapter::host(GitHub::new(endpoint, location)?, labels),
+        HostKind::GitLab => Adapter::host(GitLab::new(endpoint, location)?, labels),
+        HostKind::Gitea => Adapter::host(Gitea::new(endpoint, location)?, labels),
+        HostKind::AzureDevOps => Adapter::host(AzureDevOps::new(endpoint, location)?, labels),
+        HostKind::BitbucketCloud => Adapter::host(BitbucketCloud::new(endpoint, location)?, labels),
     })
 }
 

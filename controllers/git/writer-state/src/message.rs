@@ -171,7 +171,7 @@ pub struct TargetConfig {
     pub encryption: Option<String>,
     /// Whether no new commit is planned for it.
     pub suspended: bool,
-    /// Set if the folder is shared with an applier.
+    /// Set if people own the folder.
     #[serde(default)]
     pub coordination: Option<crate::applier::Coordination>,
 }

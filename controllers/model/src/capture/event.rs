@@ -124,11 +124,11 @@ impl DesiredObject {
 impl Capture {
     /// Reduces a change whose author is settled to what its writer may commit. Returns false if nothing is left for
     /// the branch writer to write, report or notice.
-    pub fn admit(&self, delivery: &mut Delivery, is_shared: bool) -> bool {
+    pub fn admit(&self, delivery: &mut Delivery, is_owned: bool) -> bool {
         if delivery.writer == Writer::Applier {
             return true;
         }
-        let origin = if is_shared {
+        let origin = if is_owned {
             self.writer_of(delivery)
         } else {
             Origin::Editor

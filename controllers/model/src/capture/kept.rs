@@ -89,13 +89,13 @@ impl Capture {
                 protects_document: true,
             });
         }
-        let is_shared = folder == FolderKind::Shared;
-        let omits_triggers = is_shared && (self.edits_only || self.is_for_pull);
+        let is_owned = folder == FolderKind::Owned;
+        let omits_triggers = is_owned && (self.edits_only || self.is_for_pull);
         let mut object = crate::sanitize::sanitize(live)?;
         if omits_triggers {
             object = crate::sanitize::withhold_triggers(live, object);
         }
-        if is_shared {
+        if is_owned {
             object = crate::sanitize::withhold_flux_switch(live, object);
             object.creation = Some(Box::new(Creation::of(live)));
             object.is_paused = crate::pause::has_label(&live.value);
@@ -105,13 +105,13 @@ impl Capture {
         kept.controllers = self.controller_fields(live);
         kept.excluded
             .extend(Some(self.exclude.fields(&id)).filter(|it| !it.is_empty()));
-        if is_shared && self.edits_only {
+        if is_owned && self.edits_only {
             kept.change_cause = FieldPath::find(
                 &live.value,
                 &["metadata", "annotations", CHANGE_CAUSE_ANNOTATION],
             );
         }
-        let by_kubectl = is_shared.then_some(&RESTARTED_AT);
+        let by_kubectl = is_owned.then_some(&RESTARTED_AT);
         let by_dashboards = DASHBOARD_RESTARTS.iter().filter(|_| omits_triggers);
         for restart in by_kubectl.into_iter().chain(by_dashboards) {
             let spec = live.value.get("spec");

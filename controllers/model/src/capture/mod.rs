@@ -60,16 +60,12 @@ pub enum FolderKind {
     /// A copy of the cluster that only the operator writes.
     Mirror,
     /// A folder that people own.
-    Shared,
+    Owned,
 }
 
 impl FolderKind {
-    /// Returns `Shared` if the condition is true, and `Mirror` otherwise.
-    pub fn shared_if(condition: bool) -> Self {
-        if condition {
-            Self::Shared
-        } else {
-            Self::Mirror
-        }
+    /// Returns `Owned` if the condition is true, and `Mirror` otherwise.
+    pub fn owned_if(condition: bool) -> Self {
+        if condition { Self::Owned } else { Self::Mirror }
     }
 }

@@ -52,7 +52,7 @@ fn live(fields: &[(&str, &str, Value)]) -> LiveObject {
 
 fn state(live: &LiveObject) -> DesiredObject {
     edits()
-        .sanitize(live, FolderKind::Shared)
+        .sanitize(live, FolderKind::Owned)
         .unwrap()
         .with_ownership(&Ownership::of(&live.value))
 }
@@ -290,9 +290,9 @@ fn a_cleanup_by_kubernetes_shows_in_the_object_or_the_author() {
         resource_version: "1".to_owned(),
         timing: crate::Timing::default(),
     };
-    for (is_shared, writer) in [(true, Writer::Applier), (false, Writer::User)] {
+    for (is_owned, writer) in [(true, Writer::Applier), (false, Writer::User)] {
         let mut removal = delivery(change.clone(), TTL);
-        assert!(Capture::default().admit(&mut removal, is_shared));
+        assert!(Capture::default().admit(&mut removal, is_owned));
         assert_eq!(removal.writer, writer);
     }
 }

@@ -19,7 +19,7 @@ pub(crate) fn copy_managers(target: &mut Value, source: &Value, field: &FieldPat
 
     let owners = source.pointer(ENTRIES).and_then(Value::as_array);
     for owner in owners.into_iter().flatten() {
-        let Some((members, owned)) = find(&owner[SET], &field.0) else {
+        let Some((members, managed)) = find(&owner[SET], &field.0) else {
             continue;
         };
         let known = entries.iter().position(|it| is_same_manager(it, owner));
@@ -29,7 +29,7 @@ pub(crate) fn copy_managers(target: &mut Value, source: &Value, field: &FieldPat
             entries.push(entry);
             entries.len() - 1
         });
-        insert(&mut entries[position][SET], &members, owned);
+        insert(&mut entries[position][SET], &members, managed);
     }
     entries.retain(|entry| !is_empty(&entry[SET]));
 }
@@ -51,12 +51,12 @@ fn find<'a>(mut set: &'a Value, steps: &[Step]) -> Option<(Vec<&'a str>, &'a Val
     Some((members, set))
 }
 
-fn insert(set: &mut Value, members: &[&str], owned: &Value) {
+fn insert(set: &mut Value, members: &[&str], managed: &Value) {
     let place = members.iter().try_fold(set, |set, name| {
         Some(set.as_object_mut()?.entry(*name).or_insert(json!({})))
     });
     if let Some(place) = place {
-        place.clone_from(owned);
+        place.clone_from(managed);
     }
 }
 

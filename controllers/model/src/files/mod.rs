@@ -302,7 +302,7 @@ impl Files {
         self.root.visit("", &mut visit);
     }
 
-    /// Returns the changes since an earlier commit, skipping shared folders.
+    /// Returns the changes since an earlier commit, skipping directories that both reuse.
     pub fn changes_since(&self, before: &Self) -> Vec<FileChange> {
         let mut changes = Vec::new();
         compare(Some(&before.root), Some(&self.root), "", &mut changes);
@@ -332,8 +332,8 @@ fn compare(
     }
     let nothing = Nodes::default();
     let [before, after] = [before, after].map(|one| one.map_or(&nothing, |one| &one.nodes));
-    let mut old = before.not_shared_with(after).peekable();
-    let mut new = after.not_shared_with(before).peekable();
+    let mut old = before.not_reused_from(after).peekable();
+    let mut new = after.not_reused_from(before).peekable();
     loop {
         let order = match (old.peek(), new.peek()) {
             (None, None) => return,

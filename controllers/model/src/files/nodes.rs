@@ -72,13 +72,13 @@ impl Nodes {
     }
 
     /// Returns the entries of chunks that are not shared with another snapshot. They include every difference.
-    pub(super) fn not_shared_with<'a>(
+    pub(super) fn not_reused_from<'a>(
         &'a self,
         other: &Self,
     ) -> impl Iterator<Item = &'a Named> + use<'a> {
-        let shared: BTreeSet<_> = other.chunks.iter().map(Arc::as_ptr).collect();
+        let reused: BTreeSet<_> = other.chunks.iter().map(Arc::as_ptr).collect();
         let own = self.chunks.iter();
-        own.filter(move |chunk| !shared.contains(&Arc::as_ptr(chunk)))
+        own.filter(move |chunk| !reused.contains(&Arc::as_ptr(chunk)))
             .flat_map(|chunk| chunk.iter())
     }
 
@@ -148,8 +148,8 @@ mod tests {
             assert_eq!(nodes.get(&name).map(|(_, node)| node), map.get(&name));
             assert!(nodes.iter().cloned().eq(map.clone()), "step {step}");
             assert!(before.iter().cloned().eq(map_before), "a copy stays");
-            let old = before.not_shared_with(&nodes);
-            let mut unshared = old.chain(nodes.not_shared_with(&before));
+            let old = before.not_reused_from(&nodes);
+            let mut unshared = old.chain(nodes.not_reused_from(&before));
             assert!(unshared.any(|(other, _)| *other == name), "step {step}");
         }
         assert!(nodes.is_empty());
@@ -162,6 +162,6 @@ mod tests {
         let (name, node) = file(5_000, 1);
         after.insert(name, node);
         assert_eq!(after.len(), 10_000);
-        assert_eq!(after.not_shared_with(&before).count(), CHUNK);
+        assert_eq!(after.not_reused_from(&before).count(), CHUNK);
     }
 }

@@ -77,11 +77,11 @@ pub fn keep(update: Update<'_>, edits: &[PendingEdit<'_>]) -> Option<Kept> {
     for field in &edited {
         match Claim::of(field, [live, written], &owners) {
             Some(Claim::Takeover) => taken.push((field.clone(), 0)),
-            Some(Claim::Shared) if history.is_new_value(field) => {
+            Some(Claim::Joint) if history.is_new_value(field) => {
                 applied.push(field.clone());
                 continue;
             }
-            Some(Claim::Shared) | None => {}
+            Some(Claim::Joint) | None => {}
         }
         if field.get(&object) == field.get(live) {
             copy_managers(&mut object, live, field);
@@ -111,7 +111,7 @@ enum Claim {
     /// In place of the editor.
     Takeover,
     /// Beside the editor, as a server-side apply of the same value does.
-    Shared,
+    Joint,
 }
 
 impl Claim {
@@ -126,7 +126,7 @@ impl Claim {
         }
         let (editors, managers) = (before.managers(field), after.managers(field));
         match !editors.is_empty() && editors.iter().all(|it| managers.contains(it)) {
-            true => Some(Self::Shared),
+            true => Some(Self::Joint),
             false => Some(Self::Takeover),
         }
     }

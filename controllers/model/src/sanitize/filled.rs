@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 
-use super::managers::{Step, is_unowned, owners, scaled};
+use super::managers::{Step, is_unmanaged, owners, scaled};
 use crate::fields::FieldPath;
 use crate::object::{DesiredObject, FilledField, Filler};
 use crate::resource::ServedType;
@@ -48,14 +48,14 @@ pub(super) fn find(
     let has_replicas = value
         .get("spec")
         .is_some_and(|spec| spec["replicas"].is_number());
-    if is_managed && has_replicas && is_unowned(metadata, "spec", "replicas") {
-        filled.push(unowned_replicas());
+    if is_managed && has_replicas && is_unmanaged(metadata, "spec", "replicas") {
+        filled.push(unmanaged_replicas());
     }
     filled
 }
 
 /// The API server records no manager when it scales a workload whose `replicas` nobody owned.
-fn unowned_replicas() -> FilledField {
+fn unmanaged_replicas() -> FilledField {
     FilledField {
         path: vec!["spec".to_owned(), "replicas".to_owned()],
         by: Filler::Autoscaler {
@@ -70,7 +70,7 @@ impl DesiredObject {
         let fields = self
             .filled
             .iter()
-            .filter(|it| it.by != Filler::ApiServer && **it != unowned_replicas());
+            .filter(|it| it.by != Filler::ApiServer && **it != unmanaged_replicas());
         fields.map(|it| FieldPath::of_keys(&Vec::from_iter(it.path.iter().map(String::as_str))))
     }
 
@@ -80,8 +80,8 @@ impl DesiredObject {
     }
 
     /// Returns whether the replica count is taken for an autoscaler's only because it has no field manager.
-    pub fn has_unowned_replicas(&self) -> bool {
-        !self.filled.is_empty() && self.filled.contains(&unowned_replicas())
+    pub fn has_unmanaged_replicas(&self) -> bool {
+        !self.filled.is_empty() && self.filled.contains(&unmanaged_replicas())
     }
 
     /// Returns a copy that adds no replica count to a document, and keeps one that is there.
@@ -97,7 +97,7 @@ impl DesiredObject {
             by: Filler::Autoscaler {
                 manager: "its autoscaler".to_owned(),
             },
-            ..unowned_replicas()
+            ..unmanaged_replicas()
         });
         object.finish()
     }
@@ -106,7 +106,7 @@ impl DesiredObject {
     #[must_use]
     pub fn scaled_by_hand(&self) -> Self {
         let mut object = self.clone();
-        object.filled.retain(|field| *field != unowned_replicas());
+        object.filled.retain(|field| *field != unmanaged_replicas());
         object.finish()
     }
 }

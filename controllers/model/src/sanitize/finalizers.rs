@@ -82,8 +82,10 @@ fn is_user_tool(entry: &Value) -> bool {
 }
 
 fn owns(entry: &Value, finalizer: &str) -> bool {
-    let owned = &entry["fieldsV1"]["f:metadata"]["f:finalizers"];
-    owned.get(format!("v:{}", Value::from(finalizer))).is_some()
+    let managed = &entry["fieldsV1"]["f:metadata"]["f:finalizers"];
+    managed
+        .get(format!("v:{}", Value::from(finalizer)))
+        .is_some()
 }
 
 #[cfg(test)]

@@ -31,7 +31,7 @@ pub(super) fn owners<'a>(metadata: &'a Map<String, Value>, path: &[Step<'_>]) ->
 }
 
 /// Returns whether no manager owns a field, or the map around it as one atomic value.
-pub(super) fn is_unowned(metadata: &Map<String, Value>, map: &str, field: &str) -> bool {
+pub(super) fn is_unmanaged(metadata: &Map<String, Value>, map: &str, field: &str) -> bool {
     let mut sets =
         entries(metadata).filter_map(|entry| entry["fieldsV1"][format!("f:{map}")].as_object());
     !sets.any(|set| set.is_empty() || set.contains_key(&format!("f:{field}")))

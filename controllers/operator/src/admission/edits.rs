@@ -124,7 +124,7 @@ fn changed_fields(
     });
     let [old, new] = live
         .each_ref()
-        .map(|it| capture.sanitize(it, FolderKind::Shared).ok());
+        .map(|it| capture.sanitize(it, FolderKind::Owned).ok());
     let (old, new) = old.zip(new)?;
     let is_withheld = capture.withholds_passwords && adds_credential(Some(&old), &new);
     if old.digest() == new.digest() || old.is_paused() || new.is_paused() || is_withheld {

@@ -79,7 +79,7 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
             served: Arc::clone(&served),
             value: value?,
         };
-        Capture::default().sanitize(&live, FolderKind::Shared).ok()
+        Capture::default().sanitize(&live, FolderKind::Owned).ok()
     });
     let object = if is_deletion {
         old.as_ref()

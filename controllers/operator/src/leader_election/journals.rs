@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 const FILE_NAME: &str = "journals-id";
 /// The id of journals that are not in a data directory.
-const SHARED: &str = "redis";
+const EXTERNAL: &str = "redis";
 
 /// The place of this process's journals.
 pub(super) struct Journals {
@@ -19,9 +19,9 @@ pub(super) struct Journals {
 }
 
 impl Journals {
-    pub(super) fn shared() -> Self {
+    pub(super) fn external() -> Self {
         Self {
-            id: SHARED.to_owned(),
+            id: EXTERNAL.to_owned(),
             used_before: None,
         }
     }

@@ -113,7 +113,7 @@ impl Election {
         let own = &settings.identity;
         let identity = Identity::load(&own.pod_name, &settings.git.data_folder);
         let journals = match settings.journal_redis {
-            Some(_) => Journals::shared(),
+            Some(_) => Journals::external(),
             None => Journals::in_directory(&settings.git.data_folder),
         };
         let elector = Elector {

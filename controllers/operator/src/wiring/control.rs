@@ -14,7 +14,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use writer::SystemClock;
-use writer::journal::SharedJournals;
+use writer::journal::ExternalJournals;
 use writer::journal::redis::RedisStore;
 use writer::record::Recorder;
 
@@ -88,7 +88,7 @@ impl Control {
         if let Some(leadership) = &leadership {
             supervisor.use_fence(leadership.fence());
             if let Some(redis) = &settings.journal_redis {
-                supervisor.use_shared_journals(SharedJournals {
+                supervisor.use_external_journals(ExternalJournals {
                     store: Arc::new(RedisStore::new(&redis.load()?)?),
                     fence: leadership.fence(),
                     recovery_timeout: JOURNAL_RECOVERY_TIMEOUT,

@@ -261,10 +261,10 @@ fn not_bound(subject: &Candidate, source: Option<&Source>) -> Problem {
     reasons.dedup();
     let reason = match reasons[..] {
         [
-            shared @ (Reason::SourceMismatch
+            common @ (Reason::SourceMismatch
             | Reason::NamespaceNotAuthorized
             | Reason::ClaimWithPullRequest),
-        ] => shared,
+        ] => common,
         _ => Reason::NotBound,
     };
     Problem::new(reason, messages.join(". "))

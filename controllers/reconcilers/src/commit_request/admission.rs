@@ -31,7 +31,7 @@ pub(super) enum Admission {
     /// The GitTarget's KubeProvider does not exist, so no server owns the request.
     ProviderNotFound(String),
     /// Another server owns the request, or none does.
-    NotOwned,
+    NotOurs,
 }
 
 /// Returns the GitTarget that a request names. On a source cluster the namespace has no default.
@@ -47,10 +47,10 @@ pub(super) fn target_of(origin: &Origin, request: &CommitRequest) -> Option<Name
 pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -> Admission {
     let reference = &request.spec.git_target_ref;
     if *origin != Origin::Control && reference.namespace_or("").is_empty() {
-        return Admission::NotOwned;
+        return Admission::NotOurs;
     }
     let Some(name) = NamespacedName::of(request) else {
-        return Admission::NotOwned;
+        return Admission::NotOurs;
     };
     let found = target_of(origin, request)
         .and_then(|target_name| Some((target_name.find(&stores.git_targets)?, target_name)));
@@ -100,7 +100,7 @@ pub(super) fn admit(stores: &Stores, origin: &Origin, request: &CommitRequest) -
             let lent = lent_namespaces(stores, &provider_name, &provider, &target_name);
             check_source(&name, &target_name, &target, &lent)
         }
-        Origin::Control | Origin::Source(_) => return Admission::NotOwned,
+        Origin::Control | Origin::Source(_) => return Admission::NotOurs,
     };
     if let Err(cause) = unreadable::named_target(stores, &target_name) {
         return Admission::Paused(cause);

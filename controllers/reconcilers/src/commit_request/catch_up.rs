@@ -116,7 +116,7 @@ impl Server {
         request: &CommitRequest,
     ) -> kube::Result<Option<Duration>> {
         let admission = admission::admit(&self.context.stores, &self.cluster.origin, request);
-        if !matches!(admission, Admission::NotOwned) {
+        if !matches!(admission, Admission::NotOurs) {
             let mut request = request.clone();
             self.write_applied(&mut request, &Applied::lost()).await?;
         }

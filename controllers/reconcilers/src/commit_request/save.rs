@@ -30,7 +30,7 @@ const WATCH_SKEW: Duration = Duration::from_millis(100);
 /// How often a missing GitTarget or branch writer is looked for.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// How often an old request that this server does not own is checked again.
-const UNOWNED_INTERVAL: Duration = Duration::from_secs(60);
+const NOT_OURS_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The next action after a step.
 pub(super) enum Step {
@@ -114,10 +114,10 @@ impl Server {
             Admission::ProviderNotFound(message) if is_overdue && *origin == Origin::Control => {
                 Ending::new(Reason::FinalizeFailed, message)
             }
-            Admission::NotOwned | Admission::ProviderNotFound(_) if is_overdue => {
-                return Ok(Step::Wait(UNOWNED_INTERVAL));
+            Admission::NotOurs | Admission::ProviderNotFound(_) if is_overdue => {
+                return Ok(Step::Wait(NOT_OURS_INTERVAL));
             }
-            Admission::NotOwned
+            Admission::NotOurs
             | Admission::ProviderNotFound(_)
             | Admission::TargetNotFound(_)
             | Admission::Paused(_) => {

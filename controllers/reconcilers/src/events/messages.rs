@@ -144,7 +144,7 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
             about,
             warning: true,
             reason: "ControllerOwned".to_owned(),
-            message: crate::git_target::owned::describe(objects.iter(), objects.len()),
+            message: crate::git_target::controller_owned::describe(objects.iter(), objects.len()),
         },
         Occurrence::RemovalWithheld {
             object,

@@ -41,9 +41,9 @@ pub(super) struct Observed {
     pub(super) view: Option<Arc<BranchView>>,
     /// When `status.remote` was last written, as far as this process knows.
     pub(super) remote_written_at: Option<Millis>,
-    /// The key for sensitive journal content, or why there is none; `None` while the branch is not owned.
+    /// The key for sensitive journal content, or why there is none; `None` while the branch is not claimed.
     pub(super) journal_key: Option<Result<JournalKey, String>>,
-    /// The client of the host's API, or why there is none; `None` unless the branch is owned and has pull requests.
+    /// The client of the host's API, or why there is none; `None` unless the branch is claimed and has pull requests.
     pub(super) host: Option<Result<Arc<dyn Host>, Unavailable>>,
     /// Whether the writer that was told to end is known to have ended.
     pub(super) drained: bool,

@@ -17,7 +17,7 @@ pub(super) fn config(
     observed: &Observed,
     rules: &[source::RuleDeclaration],
 ) -> Option<Coordination> {
-    sharing::is_owned_by_people(observed).then_some(())?;
+    sharing::is_owned(observed).then_some(())?;
     let claim = observed.claim.as_ref();
     let recorded = claim.map(|claim| claim.apply_status().recorded());
     Some(Coordination {

@@ -11,8 +11,8 @@ use supervisor::MirrorOrder;
 
 use super::observe::Observed;
 use super::{
-    admission, coordination, deletions, gates, in_sync, keep_live, layout, owned, sharing,
-    stale_overrides, unwritten,
+    admission, controller_owned, coordination, deletions, gates, in_sync, keep_live, layout,
+    sharing, stale_overrides, unwritten,
 };
 use crate::convert::{conditions, times};
 use crate::object_key::is_leaving;
@@ -154,7 +154,7 @@ fn evaluate(
     coordination::gate(observed, &mut set);
     sharing::note(observed, &mut set);
     deletions::note(observed, &mut set);
-    owned::note(observed, &mut set);
+    controller_owned::note(observed, &mut set);
     keep_live::note(observed, &mut set);
     in_sync::note(observed, &mut set);
     set

@@ -34,8 +34,8 @@ pub(crate) struct Starts(mpsc::UnboundedReceiver<Observer>);
 struct Lookup(Handle);
 
 impl Appliers for Lookup {
-    fn role<'a>(&'a self, owner: &'a ApplierOwner, is_shared: bool) -> BoxFuture<'a, ApplierRole> {
-        Box::pin(self.0.role(owner, is_shared))
+    fn role<'a>(&'a self, owner: &'a ApplierOwner, is_owned: bool) -> BoxFuture<'a, ApplierRole> {
+        Box::pin(self.0.role(owner, is_owned))
     }
 
     fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {

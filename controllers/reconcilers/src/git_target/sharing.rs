@@ -46,7 +46,7 @@ fn is_declared_owned(target: &GitTarget) -> bool {
     target.spec.capture == Some(crd::Capture::Edits) || target_config::helm(target).is_some()
 }
 
-pub(super) fn is_owned_by_people(observed: &Observed) -> bool {
+pub(super) fn is_owned(observed: &Observed) -> bool {
     kind(observed).is_some() || is_declared_owned(&observed.subject.object)
 }
 

@@ -81,7 +81,7 @@ pub(super) fn restore_first(observed: &Observed) -> Option<RecordRequest> {
     let stored = Stored::of(observed);
     let holds_back =
         |it: &Unwritten| is_withheld(it) || it.refusal.code == RefusalCode::PushRefused;
-    let is_urgent = is_shared(observed) || stored.entries.iter().any(holds_back);
+    let is_urgent = is_owned(observed) || stored.entries.iter().any(holds_back);
     is_urgent.then(|| stored.into_request())
 }
 
@@ -89,7 +89,7 @@ fn is_withheld(entry: &Unwritten) -> bool {
     entry.is_deletion && entry.refusal.code.withholds_deletion()
 }
 
-fn is_shared(observed: &Observed) -> bool {
+fn is_owned(observed: &Observed) -> bool {
     let status = observed.subject.object.status.as_ref();
     status.is_some_and(|status| status.sharing.is_some())
 }
@@ -109,7 +109,7 @@ impl Stored {
         let Some(status) = &target.status else {
             return Self::default();
         };
-        let read = |stored| from_status(stored, is_shared(observed));
+        let read = |stored| from_status(stored, is_owned(observed));
         let unwritten = status.unwritten.clone().unwrap_or_default();
         let mut entries = Vec::from_iter(unwritten.remembered.iter().filter_map(read));
         let omitted = usize::try_from(unwritten.omitted.unwrap_or(0)).unwrap_or(0);
@@ -126,9 +126,8 @@ impl Stored {
 
         // A user has acknowledged them. What keeps the coming snapshot from writing stays.
         let sweeps = target_config::prune(target) == manifests::PruneMode::Always;
-        let is_conflict = |it: &Unwritten| {
-            is_shared(observed) && !it.is_deletion && it.refusal.code.is_conflict()
-        };
+        let is_conflict =
+            |it: &Unwritten| is_owned(observed) && !it.is_deletion && it.refusal.code.is_conflict();
         entries.retain(|it| (sweeps && is_withheld(it)) || is_conflict(it));
         Self {
             unnamed: if entries.iter().any(is_withheld) {
@@ -181,7 +180,7 @@ fn for_status(entry: &Unwritten, sensitivity: &model::Sensitivity) -> UnwrittenC
 }
 
 /// Returns `None` for an entry that a later release wrote, or that somebody edited.
-fn from_status(stored: &UnwrittenChange, is_shared: bool) -> Option<Unwritten> {
+fn from_status(stored: &UnwrittenChange, is_owned: bool) -> Option<Unwritten> {
     let (is_deletion, since) = (stored.deleted == Some(true), times::millis(&stored.since));
     let (scope, object) = match &stored.object {
         None => (RefusalScope::Target, None),
@@ -213,7 +212,7 @@ fn from_status(stored: &UnwrittenChange, is_shared: bool) -> Option<Unwritten> {
             .map(|until| Gap::new(since, times::millis(until))),
     };
     Some(Unwritten {
-        kind: entry.restored_kind(is_shared),
+        kind: entry.restored_kind(is_owned),
         ..entry
     })
 }

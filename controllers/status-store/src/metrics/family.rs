@@ -75,10 +75,10 @@ impl FamilyKind for Histogram {
 /// A metric family whose series are bounded. Cloning gives another handle to the same series.
 #[derive(Clone)]
 pub struct Family<M: FamilyKind, const N: usize> {
-    shared: Arc<Shared<M, N>>,
+    inner: Arc<Inner<M, N>>,
 }
 
-struct Shared<M: FamilyKind, const N: usize> {
+struct Inner<M: FamilyKind, const N: usize> {
     spec: FamilySpec<N>,
     shape: M::Shape,
     desc: Desc,
@@ -114,7 +114,7 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
             overflowed: false,
         });
         Ok(Self {
-            shared: Arc::new(Shared {
+            inner: Arc::new(Inner {
                 spec,
                 shape,
                 desc,
@@ -133,11 +133,11 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
         if let Some(known) = series.by_labels.get(&key) {
             return known.clone();
         }
-        if series.by_labels.len() >= self.shared.cap {
+        if series.by_labels.len() >= self.inner.cap {
             series.overflowed = true;
-            return self.shared.overflow.clone();
+            return self.inner.overflow.clone();
         }
-        let made = M::build(&self.shared.shape)
+        let made = M::build(&self.inner.shape)
             .expect("because the overflow series was built from the same shape");
         series.by_labels.insert(key, made.clone());
         made
@@ -150,7 +150,7 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
 
     fn series(&self) -> MutexGuard<'_, Series<M>> {
         // A panic cannot leave the map half updated, so poisoning is ignored.
-        self.shared
+        self.inner
             .series
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -159,7 +159,7 @@ impl<M: FamilyKind, const N: usize> Family<M, N> {
 
 impl<M: FamilyKind, const N: usize> Collector for Family<M, N> {
     fn desc(&self) -> Vec<&Desc> {
-        vec![&self.shared.desc]
+        vec![&self.inner.desc]
     }
 
     fn collect(&self) -> Vec<MetricFamily> {
@@ -168,7 +168,7 @@ impl<M: FamilyKind, const N: usize> Collector for Family<M, N> {
             .by_labels
             .iter()
             .map(|(values, metric)| {
-                let names = self.shared.spec.labels.iter().copied();
+                let names = self.inner.spec.labels.iter().copied();
                 let values = values
                     .split(|byte| *byte == SEPARATOR)
                     .flat_map(str::from_utf8);
@@ -177,12 +177,12 @@ impl<M: FamilyKind, const N: usize> Collector for Family<M, N> {
             .collect();
         if series.overflowed {
             let label = std::iter::once((OVERFLOW_LABEL, "true"));
-            samples.push(labelled(self.shared.overflow.metric(), label));
+            samples.push(labelled(self.inner.overflow.metric(), label));
         }
         drop(series);
         vec![family_of(
-            self.shared.spec.name,
-            self.shared.spec.meaning,
+            self.inner.spec.name,
+            self.inner.spec.meaning,
             M::TYPE,
             samples,
         )]

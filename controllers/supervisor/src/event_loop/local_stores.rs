@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use model::{GitBranchKey, Uid};
 use tokio::sync::mpsc;
 use writer::Occurrence;
-use writer::journal::{EditRecords, FileStore, SharedJournals};
+use writer::journal::{EditRecords, ExternalJournals, FileStore};
 use writer::metrics::Metrics;
 
 use super::{RestartKind, Supervisor};
@@ -19,10 +19,10 @@ impl Supervisor {
     /// Removes the files of a `GitBranch` whose writer has stopped or never started.
     pub(super) fn remove_store(&mut self, branch: &GitBranchKey, uid: &Uid) {
         let incarnation = self.new_incarnation();
-        if let Some(journals) = self.lookups.shared_journals.clone() {
+        if let Some(journals) = self.lookups.external_journals.clone() {
             let removal = self.removal(Some((branch.clone(), uid.clone())));
             self.actors
-                .spawn_blocking(move || removal.remove_shared_journal(&journals));
+                .spawn_blocking(move || removal.remove_external_journal(&journals));
         }
         if let Some(backup) = &self.lookups.backup {
             let removal = self.removal(Some((branch.clone(), uid.clone())));
@@ -136,7 +136,7 @@ impl Removal {
         self.report_given_up(unsettled);
     }
 
-    fn remove_shared_journal(&self, journals: &SharedJournals) {
+    fn remove_external_journal(&self, journals: &ExternalJournals) {
         let Some((branch, uid)) = &self.branch else {
             return;
         };

@@ -21,7 +21,7 @@ use tokio::sync::mpsc;
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use writer::journal::{Backup, JournalKey, SharedJournals};
+use writer::journal::{Backup, ExternalJournals, JournalKey};
 use writer::record::Recorder;
 use writer::{BranchMessage, Clock, Occurrence};
 
@@ -126,9 +126,9 @@ impl Supervisor {
         self.lookups.fence = Some(fence);
     }
 
-    /// Keeps the journals in a shared store instead of the data directory.
-    pub fn use_shared_journals(&mut self, journals: SharedJournals) {
-        self.lookups.shared_journals = Some(journals);
+    /// Keeps the journals in an external store instead of the data directory.
+    pub fn use_external_journals(&mut self, journals: ExternalJournals) {
+        self.lookups.external_journals = Some(journals);
     }
 
     /// Also keeps the journals of the data directory in a backup.
@@ -525,7 +525,7 @@ impl Supervisor {
                     sink: Arc::clone(&branch.sink) as Arc<dyn source::Sink>,
                     rules: order.rules.clone(),
                     appliers: source::ApplierSettings {
-                        is_shared: order.config.coordination.is_some(),
+                        is_owned: order.config.coordination.is_some(),
                         capture: Arc::clone(&order.config.capture),
                         lookup: order.appliers.clone(),
                     },

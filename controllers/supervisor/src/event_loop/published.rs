@@ -109,7 +109,7 @@ impl Supervisor {
                         repository: branch.map(|it| it.order.identity.repository.clone()),
                     }
                 }),
-                is_shared: placement.order.config.coordination.is_some(),
+                is_owned: placement.order.config.coordination.is_some(),
             };
             Some((target.clone(), cluster))
         });

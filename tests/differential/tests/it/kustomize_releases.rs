@@ -185,7 +185,7 @@ impl Repository {
                 served: Arc::clone(&served),
                 value: serde_json::from_value(value.clone())?,
             };
-            let captured = policy.capture.sanitize(&live, FolderKind::Shared);
+            let captured = policy.capture.sanitize(&live, FolderKind::Owned);
             captured.map_err(|why| anyhow!("{why:?}"))
         };
         let before = capture(&self.live)?;

@@ -64,7 +64,7 @@ fn only_the_objects_that_a_change_reaches_are_rendered_again() -> Result<()> {
         let before = builds.build(&archive::files(OVERLAY))??;
         let after = builds.build(&archive::files(&OVERLAY.replace(from, to)))??;
         let pairs = after.objects.iter().zip(&before.objects);
-        let again = pairs.filter(|(after, before)| !after.is_shared_with(before));
+        let again = pairs.filter(|(after, before)| !after.is_reused_from(before));
         let again: Vec<&str> = again.map(|(it, _)| it.first().name.as_str()).collect();
         assert_eq!(again, expected, "{from} to {to}");
     }
@@ -82,7 +82,7 @@ fn a_committed_render_is_reused_although_its_files_have_other_ids() -> Result<()
     };
     let committed = builds.build_tree(tree)??;
     let mut pairs = committed.objects.iter().zip(&verified.objects);
-    assert!(pairs.all(|(one, other)| one.is_shared_with(other)));
+    assert!(pairs.all(|(one, other)| one.is_reused_from(other)));
     assert!(committed.reads.hold_for(&commit.files));
     Ok(())
 }
@@ -112,7 +112,7 @@ fn a_reused_render_equals_a_fresh_one() -> Result<()> {
             compared += 1;
             if let Ok(after) = built {
                 let mut pairs = after.objects.iter().zip(&render.objects);
-                let is_reused = pairs.any(|(one, other)| one.is_shared_with(other));
+                let is_reused = pairs.any(|(one, other)| one.is_reused_from(other));
                 partial += usize::from(is_reused && changed != files);
                 (files, render) = (changed, after);
             }

@@ -52,7 +52,7 @@ pub(super) fn desired(
         served: Arc::new(now.served()),
         value: state(applier, applied, now).as_object()?.clone(),
     };
-    let object = capture.sanitize(&live, FolderKind::Shared).ok()?;
+    let object = capture.sanitize(&live, FolderKind::Owned).ok()?;
     Some(object.with_ownership(&capture.ownership(&live)))
 }
 

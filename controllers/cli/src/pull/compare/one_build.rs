@@ -240,7 +240,7 @@ fn note_gaps(
         {
             notes.extend(
                 run.deployments
-                    .shared_by_clusters(readers, run.tree, &build.folder),
+                    .deployed_to_clusters(readers, run.tree, &build.folder),
             );
         }
         notes.extend(readers.unresolved().cloned());

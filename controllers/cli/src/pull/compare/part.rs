@@ -85,7 +85,7 @@ impl Part {
         all.differences
             .missing_references
             .extend(one.differences.missing_references);
-        all.shared_builds.extend(one.shared_builds);
+        all.affected_builds.extend(one.affected_builds);
         all.renames.extend(one.renames);
         all.differences
             .overwritten

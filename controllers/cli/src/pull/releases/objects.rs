@@ -259,7 +259,7 @@ impl Released {
                 .as_ref()
                 .is_none_or(|selector| selector.matches(|key| label(&found, key)));
             let Some(object) = run
-                .sanitize(&found, FolderKind::Shared)
+                .sanitize(&found, FolderKind::Owned)
                 .ok()
                 .filter(|_| is_selected)
             else {

@@ -104,9 +104,9 @@ pub struct Row {
     /// Whether the target turns edits of a chart's output into values.
     pub edits_helm_values: bool,
     /// Whether another deployment has its files, which the target therefore leaves alone.
-    pub has_shared_files: bool,
+    pub has_closed_files: bool,
     /// Otherwise, the number of its files and kustomizations that the target leaves alone.
-    pub shared_parts: usize,
+    pub closed_parts: usize,
     /// What `sharedWith` needs so that its edits are written.
     pub shared_with: Vec<String>,
 }
@@ -329,8 +329,8 @@ impl Rules<'_> {
                 .collect(),
             has_chart: shape.has_chart,
             edits_helm_values: self.edits_helm_values,
-            has_shared_files: false,
-            shared_parts: 0,
+            has_closed_files: false,
+            closed_parts: 0,
             shared_with: Vec::new(),
         }
     }

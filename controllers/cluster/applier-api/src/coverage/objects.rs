@@ -130,7 +130,7 @@ impl Coverage {
             } = deployed;
             let is_namespaced = !namespace.is_empty();
             let gap = match self.opt_in_for(group, kind, is_namespaced) {
-                _ if row.has_shared_files => Gap::SharedFiles,
+                _ if row.has_closed_files => Gap::SharedFiles,
                 _ if watches.has(deployed) && kind == "HelmRelease" && !row.edits_helm_values => {
                     Gap::HelmValues
                 }
@@ -146,7 +146,7 @@ impl Coverage {
         }
 
         // Each such part has at least one object, and another part takes edits.
-        if let count @ 1.. = row.shared_parts.min(watched.saturating_sub(1)) {
+        if let count @ 1.. = row.closed_parts.min(watched.saturating_sub(1)) {
             gaps.insert(Gap::SharedFiles, count);
             watched -= count;
         }

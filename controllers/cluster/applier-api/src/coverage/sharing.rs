@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use deployed::{Access, Obstacle, Permission, Readers, SharedFiles};
+use deployed::{Access, ClosedFiles, Obstacle, Permission, Readers};
 use model::live_appliers::ChartRelease;
 use model::{ApplierOwner, FileTree, ReadError};
 
@@ -36,19 +36,19 @@ impl Coverage {
         let takes_values = |applier: &ApplierOwner| {
             has_route(applier) && (with_values.contains(applier) || readers.has_document(applier))
         };
-        let mut shared = BTreeMap::new();
+        let mut closed = BTreeMap::new();
         for row in self.covered() {
             let of_builds = Vec::from_iter(
                 row.builds
                     .iter()
-                    .map(|it| readers.shared_files_of(tree, it, &is_covered, permission)),
+                    .map(|it| readers.closed_files_of(tree, it, &is_covered, permission)),
             );
             let is_total = !row.has_chart
                 && of_builds
                     .iter()
                     .all(|it| it.as_ref().is_some_and(|it| it.is_total));
             let first = of_builds.into_iter().flatten().next();
-            shared.extend(first.map(|it| (row.owner.clone(), SharedFiles { is_total, ..it })));
+            closed.extend(first.map(|it| (row.owner.clone(), ClosedFiles { is_total, ..it })));
         }
 
         for release in self
@@ -61,7 +61,7 @@ impl Coverage {
             let parent = readers
                 .parent_of(&release.owner)
                 .filter(|it| is_covered(it));
-            let of_document = parent.map(|it| shared.get(it).filter(|it| it.is_total));
+            let of_document = parent.map(|it| closed.get(it).filter(|it| it.is_total));
             let obstacle = match (
                 of_document,
                 values_obstacle(readers, release, permission, tree)?,
@@ -69,9 +69,9 @@ impl Coverage {
                 (Some(None), _) | (_, None) => continue,
                 (_, Some(obstacle)) => obstacle,
             };
-            shared.insert(
+            closed.insert(
                 release.owner.clone(),
-                SharedFiles {
+                ClosedFiles {
                     obstacle,
                     is_total: true,
                     count: 1,
@@ -85,15 +85,15 @@ impl Coverage {
         {
             let of_parent = readers
                 .parent_of(&row.owner)
-                .and_then(|it| shared.get(it))
+                .and_then(|it| closed.get(it))
                 .filter(|it| it.is_total);
-            shared.extend(of_parent.cloned().map(|it| (row.owner.clone(), it)));
+            closed.extend(of_parent.cloned().map(|it| (row.owner.clone(), it)));
         }
 
         for row in &mut self.rows {
             // Argo CD has no patches for a directory.
             let takes_patches = row.builds.len() == 1 && readers.takes_patches(&row.owner);
-            match shared.remove(&row.owner) {
+            match closed.remove(&row.owner) {
                 Some(files) if takes_patches && has_route(&row.owner) => {
                     row.report_overrides(files.obstacle);
                 }
@@ -124,7 +124,7 @@ fn values_obstacle(
         .into_iter()
         .map(|others| match others.access(permission) {
             Access::Closed(obstacle) => Some(obstacle),
-            Access::Own | Access::Shared | Access::LastResort => None,
+            Access::Own | Access::ReadByOthers | Access::LastResort => None,
         });
     Ok(obstacles
         .collect::<Option<Vec<_>>>()
@@ -143,11 +143,11 @@ impl Row {
 
     fn report(
         &mut self,
-        SharedFiles {
+        ClosedFiles {
             obstacle,
             is_total,
             count,
-        }: SharedFiles,
+        }: ClosedFiles,
     ) {
         let Obstacle {
             file,
@@ -161,11 +161,11 @@ impl Row {
                 "edits are not written, because what it deploys {cause}; {remedy}"
             ));
         } else {
-            self.shared_parts = count;
+            self.closed_parts = count;
             self.problem.get_or_insert(format!(
                 "some edits are not written, because {file} {cause}; {remedy}"
             ));
         }
-        (self.has_shared_files, self.shared_with) = (is_total, obstacle.roots);
+        (self.has_closed_files, self.shared_with) = (is_total, obstacle.roots);
     }
 }

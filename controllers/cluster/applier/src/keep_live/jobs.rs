@@ -29,7 +29,7 @@ const MAX_HISTORY: usize = 32;
 /// What the jobs need. Cheap to clone.
 #[derive(Clone)]
 pub(super) struct Jobs {
-    shared: KeepLive,
+    handle: KeepLive,
     host: Arc<dyn Host>,
     /// The operator's own cluster.
     own: Api,
@@ -50,9 +50,9 @@ enum Failure {
 }
 
 impl Jobs {
-    pub(super) fn new(shared: KeepLive, host: Arc<dyn Host>, own: Api) -> Self {
+    pub(super) fn new(handle: KeepLive, host: Arc<dyn Host>, own: Api) -> Self {
         Self {
-            shared,
+            handle,
             host,
             own,
             limits: Arc::default(),
@@ -72,7 +72,7 @@ impl Jobs {
             Job::ReadObject(id, served) => {
                 let read = || async { Ok(self.own.get_object(&served, &id).await?) };
                 if let Ok(live) = persist(REQUEST_TIMEOUT, read).await {
-                    self.shared
+                    self.handle
                         .state()
                         .protections
                         .note_live(target, &id, &live);
@@ -95,7 +95,7 @@ impl Jobs {
             return;
         };
         let api = Api(settings.client.clone());
-        let waited = Duration::from_millis(self.shared.now().saturating_sub(order.landed_at));
+        let waited = Duration::from_millis(self.handle.now().saturating_sub(order.landed_at));
         let fetch = Fetch {
             api: api.clone(),
             repository: settings.repository.clone(),
@@ -119,7 +119,7 @@ impl Jobs {
             Ok(Some((fetch.deliver(&applier, &object).await?, applier)))
         };
         let result = persist(request_limit::INTERVAL + REQUEST_TIMEOUT, deliver).await;
-        self.shared.state().protections.note_fetched(target, order);
+        self.handle.state().protections.note_fetched(target, order);
         self.note_refusal(target, &order.applier, result.as_ref().err())
             .await;
 
@@ -131,8 +131,8 @@ impl Jobs {
                     self.request_run(target, &api, &applier, false).await;
                 }
                 if is_confirmed {
-                    let now = self.shared.now();
-                    self.shared
+                    let now = self.handle.now();
+                    self.handle
                         .state()
                         .protections
                         .note_confirmed(now, target, order);
@@ -162,7 +162,7 @@ impl Jobs {
             }
         };
         let targets = {
-            let mut state = self.shared.state();
+            let mut state = self.handle.state();
             if state.rights.replace(rights.clone()) == Some(rights) {
                 return;
             }
@@ -183,8 +183,8 @@ impl Jobs {
         let inspection = self.host.inspection_of(target).await;
         let read = move || history(inspection.as_deref(), commit, is_merged);
         if let Ok(history) = tokio::task::spawn_blocking(read).await {
-            let now = self.shared.now();
-            self.shared
+            let now = self.handle.now();
+            self.handle
                 .state()
                 .protections
                 .note_history(now, target, &history);
@@ -192,11 +192,11 @@ impl Jobs {
     }
 
     async fn read_applier(&self, target: &TargetKey, settings: &Settings, owner: &ApplierOwner) {
-        let read_at = self.shared.now();
+        let read_at = self.handle.now();
         match find(settings, owner).await {
             Ok(Some((applier, object))) => {
                 let status = Status::of(&applier, &object);
-                self.shared
+                self.handle
                     .state()
                     .protections
                     .note_status(target, read_at, &status);
@@ -204,7 +204,7 @@ impl Jobs {
             // It is read again.
             Err(Failure::Api(ApiError::Unavailable(..))) => {}
             unreadable => {
-                self.shared
+                self.handle
                     .state()
                     .protections
                     .note_unreadable(target, owner);
@@ -279,7 +279,7 @@ impl Jobs {
     ) {
         let refusal = failure.and_then(Failure::refusal);
         let is_news = self
-            .shared
+            .handle
             .state()
             .targets
             .get_mut(key)
@@ -296,7 +296,7 @@ impl Jobs {
     }
 
     fn settings(&self, target: &TargetKey) -> Option<Settings> {
-        Some(self.shared.state().targets.get(target)?.settings.clone())
+        Some(self.handle.state().targets.get(target)?.settings.clone())
     }
 
     fn limit_of(&self, settings: &Settings) -> RequestLimit {
@@ -305,8 +305,8 @@ impl Jobs {
     }
 
     fn count(&self, target: &TargetKey, event: Counted) {
-        if self.shared.follows(target) {
-            self.shared.0.metrics.count(target, event);
+        if self.handle.follows(target) {
+            self.handle.0.metrics.count(target, event);
         }
     }
 

@@ -30,7 +30,7 @@ type FetchKey = (TargetKey, ApplierOwner);
 
 /// The task behind [`KeepLive`].
 pub struct Keeper {
-    shared: KeepLive,
+    handle: KeepLive,
     host: Arc<dyn Host>,
     jobs: Jobs,
     store: Store,
@@ -58,15 +58,15 @@ enum Done {
 impl Keeper {
     /// `own` reaches the operator's own cluster.
     pub fn new(
-        shared: KeepLive,
+        handle: KeepLive,
         host: Arc<dyn Host>,
         own: kube::Client,
         store: Store,
         log: ChangeLog,
     ) -> Self {
         Self {
-            jobs: Jobs::new(shared.clone(), Arc::clone(&host), Api(Some(own))),
-            shared,
+            jobs: Jobs::new(handle.clone(), Arc::clone(&host), Api(Some(own))),
+            handle,
             host,
             store,
             news: log.subscribe(),
@@ -82,13 +82,13 @@ impl Keeper {
 
     /// Takes over the protections of the last leader. It must end before the first target is configured.
     pub async fn restore(&mut self) {
-        if let Err(error) = self.store.load(&self.shared).await {
+        if let Err(error) = self.store.load(&self.handle).await {
             tracing::warn!(
                 "edits from before this start may be reverted until they are deployed: {error}"
             );
         }
-        let state = self.shared.state();
-        self.shared.publish(&state);
+        let state = self.handle.state();
+        self.handle.publish(&state);
         self.saved = Some(state.protections.encode());
     }
 
@@ -97,7 +97,7 @@ impl Keeper {
         let mut news = Vec::new();
         loop {
             let (is_idle, needs_rights) = {
-                let state = self.shared.state();
+                let state = self.handle.state();
                 let mut targets = state.targets.values();
                 let is_idle = state.protections.is_idle() && self.is_saved(&state);
                 (is_idle, targets.any(|target| target.settings.is_local))
@@ -106,7 +106,7 @@ impl Keeper {
                 () = stop.cancelled() => break,
                 1.. = self.news.recv_many(&mut news, REPORT_BATCH) => self.take_news(news.drain(..)),
                 Some(ended) = self.running.join_next() => self.finish(ended).await,
-                () = self.shared.0.changed.notified() => {}
+                () = self.handle.0.changed.notified() => {}
                 () = sleep(TICK), if !is_idle => {}
                 () = sleep_until(self.rights_due), if needs_rights => self.check_rights(),
             }
@@ -125,7 +125,7 @@ impl Keeper {
         };
         let _unfinished = timeout(STOP_TIMEOUT, last_requests).await;
         self.running.shutdown().await;
-        let encoded = self.shared.state().protections.encode();
+        let encoded = self.handle.state().protections.encode();
         if self.saved.as_ref() != Some(&encoded)
             && let Err(error) = self.store.save(encoded.bytes).await
         {
@@ -134,12 +134,12 @@ impl Keeper {
     }
 
     fn take_news(&mut self, news: impl Iterator<Item = News>) {
-        let now = self.shared.now();
+        let now = self.handle.now();
         for news in news {
             match news {
                 News::Change(row) => {
                     if let Some(change) = change_of(&row) {
-                        self.shared.state().protections.note_change(
+                        self.handle.state().protections.note_change(
                             now,
                             &row.report.target,
                             change,
@@ -147,7 +147,7 @@ impl Keeper {
                     }
                 }
                 News::Proposal(branch, event) => self
-                    .shared
+                    .handle
                     .state()
                     .protections
                     .note_proposal(&branch, &event),
@@ -161,7 +161,7 @@ impl Keeper {
     }
 
     async fn advance(&mut self) {
-        let effects = self.shared.state().protections.advance(self.shared.now());
+        let effects = self.handle.state().protections.advance(self.handle.now());
         for (target, effect) in effects {
             match effect {
                 Effect::Fetch(order) => self.order_fetch(target, order),
@@ -219,7 +219,7 @@ impl Keeper {
         if self.save_due.is_none_or(|due| Instant::now() < due) {
             return;
         }
-        let encoded = self.shared.state().protections.encode();
+        let encoded = self.handle.state().protections.encode();
         self.save_due = Some(Instant::now() + SAVE_INTERVAL);
         if self.saved.as_ref() != Some(&encoded) {
             (self.save_due, self.saved) = (None, None);
@@ -260,7 +260,7 @@ impl Keeper {
         self.saved = result.ok().map(|()| encoded);
 
         let targets = {
-            let mut state = self.shared.state();
+            let mut state = self.handle.state();
             if std::mem::replace(&mut state.store_error, error.clone()) == error {
                 return;
             }
@@ -272,7 +272,7 @@ impl Keeper {
     }
 
     fn publish_liveness(&mut self) {
-        let current = self.shared.state().protections.liveness(self.shared.now());
+        let current = self.handle.state().protections.liveness(self.handle.now());
         let earlier = std::mem::replace(&mut self.liveness, current);
         for ((target, row), liveness) in &self.liveness {
             if earlier.get(&(target.clone(), *row)).copied().flatten() != *liveness {
@@ -294,13 +294,13 @@ impl Keeper {
             protections,
             targets,
             ..
-        } = &mut *self.shared.state();
+        } = &mut *self.handle.state();
         let mut changed = Vec::new();
         for (key, target) in targets {
             let current = protections.holds(key);
             if current != target.holds {
                 let count = current.iter().filter(|hold| !hold.is_expired).count();
-                self.shared.0.metrics.set_holds(key, count);
+                self.handle.0.metrics.set_holds(key, count);
                 target.holds = current;
                 changed.push(key.clone());
             }

@@ -31,9 +31,9 @@ pub use self::store::Store;
 
 /// The protections of this process. Cheap to clone.
 #[derive(Clone)]
-pub struct KeepLive(Arc<Shared>);
+pub struct KeepLive(Arc<Inner>);
 
-struct Shared {
+struct Inner {
     state: Mutex<State>,
     /// Wakes the keeper.
     changed: Notify,
@@ -87,7 +87,7 @@ pub struct Proposal {
 
 impl KeepLive {
     pub fn new(clock: Arc<dyn Clock>, metrics: Metrics) -> Self {
-        Self(Arc::new(Shared {
+        Self(Arc::new(Inner {
             state: Mutex::default(),
             changed: Notify::new(),
             needs_webhook: watch::Sender::new(false),

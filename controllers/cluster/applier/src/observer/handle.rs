@@ -124,17 +124,17 @@ impl State {
         &self,
         owner: &ApplierOwner,
         asked_at: Instant,
-        is_shared: bool,
+        is_owned: bool,
     ) -> Option<ApplierRole> {
         // With an outdated role, a shared folder refuses an edit until the next read. A mirror would commit an apply.
-        let accepts_outdated = is_shared && self.is_overdue;
+        let accepts_outdated = is_owned && self.is_overdue;
         let is_usable = accepts_outdated || !self.needs_read(owner, asked_at);
         self.role(owner)
-            .filter(|_| is_usable && self.is_ordered(owner, is_shared))
+            .filter(|_| is_usable && self.is_ordered(owner, is_owned))
     }
 
     /// Returns whether the last order reflects the findings, and a watch in this mode belongs to it.
-    fn is_ordered(&self, owner: &ApplierOwner, is_shared: bool) -> bool {
+    fn is_ordered(&self, owner: &ApplierOwner, is_owned: bool) -> bool {
         let build = self
             .findings
             .appliers
@@ -156,7 +156,7 @@ impl State {
             }
             _ => self.findings.detected().is_none(),
         };
-        self.is_confirmed && !self.is_starting && is_shared == self.sharing.is_some() && is_current
+        self.is_confirmed && !self.is_starting && is_owned == self.sharing.is_some() && is_current
     }
 }
 
@@ -230,7 +230,7 @@ impl Handle {
     /// Returns the role of an applier, once the target is mirrored accordingly by a watch in this mode.
     ///
     /// An unknown role is never guessed, because either guess can lose an edit. The watch reports that wait.
-    pub async fn role(&self, owner: &ApplierOwner, is_shared: bool) -> ApplierRole {
+    pub async fn role(&self, owner: &ApplierOwner, is_owned: bool) -> ApplierRole {
         let (asked_at, mut changes) = (Instant::now(), self.state.subscribe());
         loop {
             if self.state.borrow().needs_read(owner, asked_at) {
@@ -239,7 +239,7 @@ impl Handle {
 
             let mut role = None;
             let answered = changes.wait_for(|state| {
-                role = state.answer(owner, asked_at, is_shared);
+                role = state.answer(owner, asked_at, is_owned);
                 role.is_some()
             });
             let _timed_out = timeout(LOOKUP_TIMEOUT, answered).await.is_err();

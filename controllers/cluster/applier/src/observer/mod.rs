@@ -168,14 +168,14 @@ impl Observer {
             if self.lookups.is_closed() {
                 return false;
             }
-            let is_shared = state.borrow_and_update().sharing.is_some();
-            if is_shared {
+            let is_owned = state.borrow_and_update().sharing.is_some();
+            if is_owned {
                 Box::pin(self.connect()).await;
             }
             let due = self
                 .next_poll()
                 .into_iter()
-                .chain(self.next_report(is_shared))
+                .chain(self.next_report(is_owned))
                 .min();
             let is_due = |at: Option<Instant>| at.is_some_and(|at| at <= Instant::now());
             if !self.asked.is_empty() || self.failing_since.is_some() || is_due(due) {

@@ -87,9 +87,9 @@ impl Observer {
     }
 
     /// Returns when the branch writer is to get its next report.
-    pub(super) fn next_report(&mut self, is_shared: bool) -> Option<Instant> {
-        let Some(link) = self.link.take().filter(|_| is_shared) else {
-            return is_shared.then(|| Instant::now() + CONNECT_INTERVAL);
+    pub(super) fn next_report(&mut self, is_owned: bool) -> Option<Instant> {
+        let Some(link) = self.link.take().filter(|_| is_owned) else {
+            return is_owned.then(|| Instant::now() + CONNECT_INTERVAL);
         };
         let link = self.link.insert(link);
         let Some(last) = link.reported_at else {

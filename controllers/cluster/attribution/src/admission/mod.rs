@@ -39,9 +39,9 @@ const SETTLE_TIME: Duration = Duration::from_millis(matcher::SETTLE_TIME);
 
 /// The attempts that this process has received. Cheap to clone.
 #[derive(Clone)]
-pub struct AdmissionSource(Arc<Shared>);
+pub struct AdmissionSource(Arc<Inner>);
 
-struct Shared {
+struct Inner {
     digester: Digester,
     mapping: AuthorMapping,
     metrics: Metrics,
@@ -62,7 +62,7 @@ impl AdmissionSource {
             max_per_type: settings.max_facts_per_type,
             max_total: settings.max_facts,
         };
-        Self(Arc::new(Shared {
+        Self(Arc::new(Inner {
             digester: Digester::new(rand::random()),
             mapping,
             metrics,

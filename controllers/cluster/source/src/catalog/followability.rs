@@ -35,7 +35,7 @@ pub enum Obstacle {
     /// Discovery names no kind, or several.
     KindUnclear,
     /// Another resource of the same group version has the same kind.
-    KindShared,
+    KindAmbiguous,
     /// Discovery does not say where its objects live.
     ScopeUnknown,
     /// It cannot be read as a collection.
@@ -56,12 +56,12 @@ pub struct Policy {
 }
 
 impl Followability {
-    /// Classifies a resource. `kind_shared`: another resource of its group version has the same kind. `trusted`: the
+    /// Classifies a resource. `kind_ambiguous`: another resource of its group version has the same kind. `trusted`: the
     /// last discovery result for its group version is up to date and lists it.
     pub fn classify(
         type_id: &TypeId,
         resource: &ServedResource,
-        kind_shared: bool,
+        kind_ambiguous: bool,
         trusted: bool,
         policy: &Policy,
     ) -> Self {
@@ -69,8 +69,8 @@ impl Followability {
         if resource.kinds.len() != 1 {
             obstacles.push(Obstacle::KindUnclear);
         }
-        if kind_shared {
-            obstacles.push(Obstacle::KindShared);
+        if kind_ambiguous {
+            obstacles.push(Obstacle::KindAmbiguous);
         }
         if resource.scope.is_none() {
             obstacles.push(Obstacle::ScopeUnknown);
@@ -113,7 +113,7 @@ impl fmt::Display for Obstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::KindUnclear => f.write_str("has no single kind in discovery"),
-            Self::KindShared => f.write_str("shares its kind with another resource"),
+            Self::KindAmbiguous => f.write_str("shares its kind with another resource"),
             Self::ScopeUnknown => f.write_str("has no known scope in discovery"),
             Self::MissingVerbs(verbs) => write!(f, "does not offer {}", verbs.join(", ")),
             Self::ReadOnly => f.write_str("is read-only and is not mirrored"),
@@ -199,7 +199,7 @@ mod tests {
         };
         let type_id = TypeId::new("example.com", "widgets");
         let actual = Followability::classify(&type_id, &facts, true, true, &Policy::default());
-        let both = vec![Obstacle::KindShared, Obstacle::ScopeUnknown];
+        let both = vec![Obstacle::KindAmbiguous, Obstacle::ScopeUnknown];
         assert_eq!(actual, Followability::Refused(both));
     }
 }

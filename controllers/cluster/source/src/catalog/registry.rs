@@ -159,9 +159,9 @@ impl GroupVersion {
             }
             let type_id = TypeId::new(group, name.as_str());
             let trusted = self.trusted && known.vanished_at.is_none();
-            let shared = self.shares_its_kind(name, &known.facts);
+            let is_ambiguous = self.shares_its_kind(name, &known.facts);
             let followability =
-                Followability::classify(&type_id, &known.facts, shared, trusted, policy);
+                Followability::classify(&type_id, &known.facts, is_ambiguous, trusted, policy);
             match (
                 describe(&type_id, version, &known.facts, policy),
                 followability,

@@ -25,10 +25,10 @@ use record::{collection_of, key_of, type_of};
 
 /// The checkpoints, by the UID of their GitTarget. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Checkpoints(Arc<Shared>);
+pub struct Checkpoints(Arc<Inner>);
 
 #[derive(Default)]
-struct Shared {
+struct Inner {
     targets: Mutex<BTreeMap<Uid, Target>>,
     due: Notify,
 }

@@ -15,14 +15,14 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let (Some(lookup), Some(owner)) = (&self.appliers.lookup, owner) else {
             return Ok(ApplierRole::Own);
         };
-        let is_shared = self.appliers.is_shared;
+        let is_owned = self.appliers.is_owned;
         let role = self.waiting_for(
             "the read of an object's applier",
-            lookup.0.role(owner, is_shared),
+            lookup.0.role(owner, is_owned),
         );
         tokio::select! {
             biased;
-            role = role => Ok(if is_shared { role } else { ApplierRole::Own }),
+            role = role => Ok(if is_owned { role } else { ApplierRole::Own }),
             () = self.stop.cancelled() => Err(Ended::Terminal(WatchEnd::Stopped)),
         }
     }

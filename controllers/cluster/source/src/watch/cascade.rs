@@ -69,7 +69,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
 
     /// Retries until the API server answers. A mirror follows every deletion, so it does not ask.
     pub(super) async fn read_parent(&self, parent: Parent<'_>) -> Flow<ParentState> {
-        if !self.appliers.is_shared {
+        if !self.appliers.is_owned {
             return Ok(ParentState::Unknown);
         }
         let (before, mut failures) = (self.progress.state(), 0);

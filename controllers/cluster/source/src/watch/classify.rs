@@ -40,7 +40,7 @@ pub(super) enum Classified {
 pub(super) fn classify(
     served: &Arc<ServedType>,
     wildcard: Option<&KnownObjects>,
-    is_shared: bool,
+    is_owned: bool,
     capture: &Capture,
     omitted: &mut OmittedAnnotations,
     mut value: Map<String, Value>,
@@ -55,7 +55,7 @@ pub(super) fn classify(
         value,
     };
     let sanitized = capture
-        .sanitize(&live, FolderKind::shared_if(is_shared))
+        .sanitize(&live, FolderKind::owned_if(is_owned))
         .and_then(|mut object| {
             omitted.carry_over(&live, &mut object);
             let applies = wildcard.is_some_and(|memory| memory.get(object.id()).is_none());
@@ -69,7 +69,7 @@ pub(super) fn classify(
             owner: object.applier().cloned(),
             resource_version,
         },
-        Ok(object) if is_shared => {
+        Ok(object) if is_owned => {
             Classified::Wanted(Arc::new(object.with_ownership(&capture.ownership(&live))))
         }
         Ok(object) => Classified::Wanted(Arc::new(object)),

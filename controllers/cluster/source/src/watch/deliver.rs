@@ -161,10 +161,10 @@ impl<A: CollectionApi> CollectionWatch<A> {
         pipeline: &mut Pipeline,
         id: model::ResourceId,
     ) -> Flow {
-        if !self.appliers.is_shared || pipeline.held.contains(&id) {
+        if !self.appliers.is_owned || pipeline.held.contains(&id) {
             return Ok(());
         }
-        let mut object = pipeline.session.memory().shared_state(&id).cloned();
+        let mut object = pipeline.session.memory().stored_state(&id).cloned();
         if let Some(object) = &mut object {
             self.mark_if_other(object).await?;
         }
@@ -182,7 +182,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     fn admit(&self, delivery: &mut Delivery) -> bool {
         self.appliers
             .capture
-            .admit(delivery, self.appliers.is_shared)
+            .admit(delivery, self.appliers.is_owned)
     }
 
     /// Waits until everything that was held or delivered is accepted.
@@ -311,7 +311,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.report_adoption(pipeline).await
     }
 
-    /// Reports news about owned and malformed objects to the sink.
+    /// Reports news about controller-owned and malformed objects to the sink.
     pub(super) async fn report_adoption(&self, pipeline: &mut Pipeline) -> Flow {
         while let Some(adoption) = pipeline.session.take_adoption() {
             if matches!(adoption, Adoption::Adopted(_)) {

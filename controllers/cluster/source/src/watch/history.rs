@@ -145,7 +145,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.read_parent(Parent::Definition).await?;
         let mut gaps = self.recover_deletions(pipeline, listed, until).await?;
         let mut has_all_edits = false;
-        if self.appliers.is_shared {
+        if self.appliers.is_owned {
             for point in pipeline.resume.clone() {
                 let gap = self
                     .recover_edits(pipeline, &point, listed, waiting)
@@ -186,7 +186,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         }
         let is_delivered = different.is_empty();
         let has_all_edits = !different.iter().any(|id| listed.contains(id));
-        let lacks_edits = self.appliers.is_shared && !has_all_edits && history.is_unavailable;
+        let lacks_edits = self.appliers.is_owned && !has_all_edits && history.is_unavailable;
         let mut vanished = different;
         vanished.retain(|id| !listed.contains(id));
         if history.is_expired && !vanished.is_empty() {
@@ -324,7 +324,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             let created = created_at(&event);
             let id = self
                 .identity(&event)
-                .filter(|id| self.appliers.is_shared || !listed.contains(id));
+                .filter(|id| self.appliers.is_owned || !listed.contains(id));
             let (Some(id), Some((mut value, is_deleted))) = (id, object_of(event)) else {
                 continue;
             };
@@ -346,7 +346,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
                         resource_version: object.resource_version().to_owned(),
                         timing: model::Timing::default(),
                     };
-                    let writer = match self.appliers.is_shared {
+                    let writer = match self.appliers.is_owned {
                         true if object.is_expired((self.clock)().wall) => Writer::Applier,
                         true => classify_removal(&object),
                         false => Writer::User,
@@ -379,7 +379,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
         deletions.retain(|id, it| !listed.contains(id) || it.delivery.objection.is_some());
         // Without its author, a deletion that was refused would now be written.
         deletions.retain(|_, it| {
-            if self.appliers.is_shared {
+            if self.appliers.is_owned {
                 point.checkpoint.object_if_forgotten(&mut it.delivery);
             }
             let version = it.delivery.change.resource_version().parse();

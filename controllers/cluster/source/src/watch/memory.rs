@@ -17,7 +17,7 @@ pub(super) enum Known {
     Present {
         uid: Option<Uid>,
         digest: ObjectDigest,
-        /// The whole state, if the folder is shared with an applier.
+        /// The whole state, if people own the folder.
         object: Option<Arc<DesiredObject>>,
     },
     /// Its removal, while the object itself still waits for finalizers.
@@ -44,10 +44,10 @@ impl KnownObjects {
 
     /// Returns the last state of an object, if states are kept.
     pub(super) fn state(&self, id: &ResourceId) -> Option<&DesiredObject> {
-        self.shared_state(id).map(AsRef::as_ref)
+        self.stored_state(id).map(AsRef::as_ref)
     }
 
-    pub(super) fn shared_state(&self, id: &ResourceId) -> Option<&Arc<DesiredObject>> {
+    pub(super) fn stored_state(&self, id: &ResourceId) -> Option<&Arc<DesiredObject>> {
         match self.0.get(id)? {
             Known::Present { object, .. } => object.as_ref(),
             Known::Terminating { .. } => None,

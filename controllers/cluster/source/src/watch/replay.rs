@@ -126,11 +126,11 @@ impl Replay {
     }
 
     /// Returns the objects that a controller owns.
-    pub(super) fn owned(&self) -> BTreeSet<ResourceId> {
-        let owned = self.objects.iter().filter(|(_, replayed)| {
+    pub(super) fn controller_owned(&self) -> BTreeSet<ResourceId> {
+        let controller_owned = self.objects.iter().filter(|(_, replayed)| {
             matches!(replayed, Replayed::LeftOut(LeftOut::ControllerOwned { .. }))
         });
-        owned.map(|(id, _)| id.clone()).collect()
+        controller_owned.map(|(id, _)| id.clone()).collect()
     }
 
     /// Returns the objects that cannot be read, each with its problem.

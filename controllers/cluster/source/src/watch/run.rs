@@ -128,7 +128,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
     pub(super) fn session(&self) -> Session {
         Session::new(Arc::clone(&self.served))
             .wildcard_only(self.wildcard_only)
-            .shared(self.appliers.is_shared)
+            .owned(self.appliers.is_owned)
             .capturing(Arc::clone(&self.appliers.capture))
     }
 

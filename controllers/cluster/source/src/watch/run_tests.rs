@@ -284,7 +284,7 @@ impl WatchFixture {
         answers: impl IntoIterator<Item = Answer>,
         resolver: Option<&attribution::AuditSource>,
         resume: Vec<ResumePoint>,
-        is_shared: bool,
+        is_owned: bool,
     ) -> Self {
         let api = ScriptedApi::default();
         api.answers.lock().unwrap().extend(answers);
@@ -333,7 +333,7 @@ impl WatchFixture {
             served: Arc::new(served),
             wildcard_only: false,
             appliers: crate::ApplierSettings {
-                is_shared,
+                is_owned,
                 ..Default::default()
             },
             api: api.clone(),

@@ -15,9 +15,9 @@ use model::{
 use serde_json::{Map, Value};
 
 use super::classify::{Classified, classify};
+use super::controller_owned::ControllerOwned;
 use super::memory::{Known, KnownObjects};
 use super::omitted::OmittedAnnotations;
-use super::owned::Owned;
 use super::replay::{ObjectSet, Replay, SeenRemoval};
 
 /// One event of a stream. Errors are not events; they end the stream.
@@ -140,7 +140,7 @@ enum Accepted {
     },
     Snapshot {
         memory: KnownObjects,
-        owned: BTreeSet<ResourceId>,
+        controller_owned: BTreeSet<ResourceId>,
         malformed: BTreeMap<ResourceId, String>,
         removals: Vec<SeenRemoval>,
         resource_version: String,
@@ -152,7 +152,7 @@ enum Accepted {
 pub(crate) struct Session {
     served: Arc<ServedType>,
     wildcard_only: bool,
-    is_shared: bool,
+    is_owned: bool,
     capture: Arc<Capture>,
     /// The applier of the unchanged object of the last event.
     skipped_owner: Option<ApplierOwner>,
@@ -162,7 +162,7 @@ pub(crate) struct Session {
     /// The cursor at which the running replay interrupted the stream.
     interrupted_at: Option<String>,
     memory: KnownObjects,
-    owned: Owned,
+    controller_owned: ControllerOwned,
     omitted: OmittedAnnotations,
     /// Removals that were seen among the initial events, to be delivered behind the snapshot.
     deferred: VecDeque<SeenRemoval>,
@@ -188,14 +188,14 @@ impl Session {
         Self {
             served,
             wildcard_only: false,
-            is_shared: false,
+            is_owned: false,
             capture: Arc::default(),
             skipped_owner: None,
             skipped_news: None,
             phase: Phase::Replaying(Replay::default()),
             interrupted_at: None,
             memory: KnownObjects::default(),
-            owned: Owned::default(),
+            controller_owned: ControllerOwned::default(),
             omitted: OmittedAnnotations::default(),
             deferred: VecDeque::new(),
             receipt_outstanding: false,
@@ -211,9 +211,9 @@ impl Session {
         }
     }
 
-    /// Sets whether the folder is shared with an applier. Changes then name their writer and their fields.
-    pub(crate) fn shared(self, is_shared: bool) -> Self {
-        Self { is_shared, ..self }
+    /// Sets whether people own the folder. Changes then name their writer and their fields.
+    pub(crate) fn owned(self, is_owned: bool) -> Self {
+        Self { is_owned, ..self }
     }
 
     /// Sets the target's editors and exclusions.
@@ -233,7 +233,7 @@ impl Session {
 
     /// Returns what the last event or accepted snapshot has changed about the objects that a controller owns.
     pub(super) fn take_adoption(&mut self) -> Option<Adoption> {
-        self.owned.take_adoption()
+        self.controller_owned.take_adoption()
     }
 
     /// Returns whether the next event is an initial one.
@@ -301,7 +301,7 @@ impl Session {
         classify(
             &self.served,
             wildcard,
-            self.is_shared,
+            self.is_owned,
             &self.capture,
             &mut self.omitted,
             value,
@@ -320,7 +320,7 @@ impl Session {
                     replay.record(classify(
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
-                        self.is_shared,
+                        self.is_owned,
                         &self.capture,
                         &mut self.omitted,
                         value,
@@ -333,7 +333,7 @@ impl Session {
                     replay.record_deleted(classify(
                         &self.served,
                         self.wildcard_only.then_some(&self.memory),
-                        self.is_shared,
+                        self.is_owned,
                         &self.capture,
                         &mut self.omitted,
                         value,
@@ -418,13 +418,13 @@ impl Session {
             }
             Accepted::Snapshot {
                 memory,
-                owned,
+                controller_owned,
                 malformed,
                 removals,
                 resource_version,
             } => {
                 self.memory = memory;
-                self.owned.listed(owned, malformed);
+                self.controller_owned.listed(controller_owned, malformed);
                 self.interrupted_at = None;
                 self.deferred = removals.into();
                 self.phase = Phase::Live {
@@ -441,14 +441,14 @@ impl Session {
             Phase::Replaying(replay) => replay,
             Phase::Live { .. } => Replay::default(),
         };
-        let (owned, malformed) = (replay.owned(), replay.malformed());
+        let (controller_owned, malformed) = (replay.controller_owned(), replay.malformed());
         let (set, memory, removals) = replay.finish(&self.memory);
         Step::Snapshot {
             set,
             resource_version: resource_version.clone(),
             receipt: Receipt(Accepted::Snapshot {
                 memory,
-                owned,
+                controller_owned,
                 malformed,
                 removals,
                 resource_version,
@@ -458,7 +458,8 @@ impl Session {
 
     fn written(&mut self, value: Map<String, Value>, operation: Operation) -> Step {
         let classified = self.classify(value);
-        self.owned.record(&classified, false, &self.memory);
+        self.controller_owned
+            .record(&classified, false, &self.memory);
         match classified {
             Classified::Wanted(object) => self.upsert(object, operation),
             Classified::Terminating {
@@ -504,9 +505,9 @@ impl Session {
         if let Some(before) = alike {
             Arc::make_mut(&mut object).share_memory_with(before);
         }
-        let is_news = self.is_shared && alike.is_none();
+        let is_news = self.is_owned && alike.is_none();
         let known = Some(Known::present(&object));
-        let change = match self.is_shared {
+        let change = match self.is_owned {
             true => classify_change(before, &object),
             false => object
                 .mirrored_change(before, self.memory.has(&object))
@@ -542,7 +543,7 @@ impl Session {
     }
 
     fn remover(&self, id: &ResourceId) -> Writer {
-        match self.is_shared {
+        match self.is_owned {
             true => self
                 .memory
                 .state(id)
@@ -557,7 +558,8 @@ impl Session {
 
     fn deleted(&mut self, value: Map<String, Value>) -> Step {
         let classified = self.classify(value);
-        self.owned.record(&classified, true, &self.memory);
+        self.controller_owned
+            .record(&classified, true, &self.memory);
         if let Classified::Wanted(object) = &classified {
             self.omitted.note_deleted(object.id());
         }

@@ -59,7 +59,7 @@ struct Stored {
     content: u8,
     status: u64,
     terminating: bool,
-    owned: bool,
+    controller_owned: bool,
 }
 
 /// An API server with one collection: current objects and the history since the last compaction.
@@ -88,7 +88,7 @@ impl Cluster {
                         content,
                         status: 0,
                         terminating: false,
-                        owned: false,
+                        controller_owned: false,
                     };
                     self.objects.insert(name, stored);
                     self.log(name, "ADDED");
@@ -99,7 +99,9 @@ impl Cluster {
                 self.modify(name, |stored| stored.terminating = true);
             }
             Action::ToggleOwner { name } => {
-                self.modify(name, |stored| stored.owned = !stored.owned);
+                self.modify(name, |stored| {
+                    stored.controller_owned = !stored.controller_owned;
+                });
             }
             Action::Delete { name } => {
                 if self.objects.contains_key(&name) {
@@ -152,7 +154,7 @@ fn written(name: usize, stored: &Stored) -> Map<String, Value> {
     if stored.terminating {
         value["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
     }
-    if stored.owned {
+    if stored.controller_owned {
         value["metadata"]["ownerReferences"] =
             json!([{"kind": "X", "name": "y", "controller": true}]);
     }
@@ -278,12 +280,12 @@ impl Simulation {
         };
         let metadata = &object["metadata"];
         let name = metadata["name"].as_str().unwrap();
-        let is_owned = !metadata["ownerReferences"].is_null();
+        let is_controller_owned = !metadata["ownerReferences"].is_null();
         let is_gone =
             matches!(event, WatchEvent::Deleted(_)) || !metadata["deletionTimestamp"].is_null();
         let is_right = match step {
             Step::Deliver(change, _) => {
-                !is_owned
+                !is_controller_owned
                     && name != GENERATED
                     && metadata["resourceVersion"] == change.resource_version()
                     && is_gone == matches!(change, Change::Remove { .. })
@@ -291,7 +293,7 @@ impl Simulation {
             Step::Skipped(Skip::Unchanged) => {
                 self.mirror.get(name).copied() == (!is_gone).then(|| content(object))
             }
-            Step::Skipped(Skip::ControllerOwned) => is_owned,
+            Step::Skipped(Skip::ControllerOwned) => is_controller_owned,
             Step::Skipped(Skip::ClusterGenerated) => name == GENERATED,
             Step::Skipped(Skip::Excluded | Skip::Malformed | Skip::Bookmark)
             | Step::Collected { .. }
@@ -386,7 +388,7 @@ impl Simulation {
         let mut expected = Mirror::new();
         for (name, stored) in &self.cluster.objects {
             let name = NAMES[*name].to_owned();
-            if stored.owned {
+            if stored.controller_owned {
                 if let Some(kept) = self.mirror.get(&name) {
                     expected.insert(name, *kept);
                 }

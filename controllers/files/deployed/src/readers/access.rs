@@ -27,7 +27,7 @@ pub enum Access {
     /// No other deployment reads it, or only those that may change along.
     Own,
     /// Others read it, and `sharedFiles: Edit` allows that.
-    Shared,
+    ReadByOthers,
     /// The same, but an override would spare some of them.
     LastResort,
     Closed(Obstacle),
@@ -96,7 +96,7 @@ is_generated: true,
         } else if permission.prefers_override && !blocking.iter().all(|other| other.is_whole) {
             Access::LastResort
         } else {
-            Access::Shared
+            Access::ReadByOthers
         }
     }
 

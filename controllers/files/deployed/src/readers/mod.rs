@@ -27,7 +27,7 @@ pub use self::access::{Access, Obstacle, Others, Permission};
 pub(crate) use self::graph::Graph;
 use self::graph::{Consent, Kind, Origin, Reader};
 pub use self::instances::Instances;
-pub use self::summary::{OtherRoot, SharedFiles};
+pub use self::summary::{ClosedFiles, OtherRoot};
 pub use self::values::OwnRelease;
 use crate::Reach;
 

@@ -229,7 +229,7 @@ impl Readers {
     fn only_own(&self, file: &RepoPath, others: Vec<Other>) -> Result<(), Obstacle> {
         match self.others(file, others, &Own::default()).access(ONLY_OWN) {
             Access::Closed(obstacle) => Err(obstacle),
-            Access::Own | Access::Shared | Access::LastResort => Ok(()),
+            Access::Own | Access::ReadByOthers | Access::LastResort => Ok(()),
         }
     }
 }

@@ -25,7 +25,7 @@ pub struct OtherRoot {
 
 /// Why edits of an applier's objects are not written.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct SharedFiles {
+pub struct ClosedFiles {
     pub obstacle: Obstacle,
     /// Whether that holds for all of its objects.
     pub is_total: bool,
@@ -92,13 +92,13 @@ impl Readers {
     }
 
     /// Returns why the outermost files of a live build take no edit. Those below them can get an override there.
-    pub fn shared_files_of(
+    pub fn closed_files_of(
         &self,
         tree: FileTree<'_>,
         build: &ApplierBuild,
         is_covered: &dyn Fn(&ApplierOwner) -> bool,
         permission: Permission,
-    ) -> Option<SharedFiles> {
+    ) -> Option<ClosedFiles> {
         let reach = self.live_reach(build)?;
         let mut parts = self.outermost_parts(reach, &reach.build.path);
         if parts.is_empty() {
@@ -112,10 +112,10 @@ impl Readers {
             };
             match self.of_file(file, &own).access(permission) {
                 Access::Closed(obstacle) => Some(obstacle),
-                Access::Own | Access::Shared | Access::LastResort => None,
+                Access::Own | Access::ReadByOthers | Access::LastResort => None,
             }
         }));
-        Some(SharedFiles {
+        Some(ClosedFiles {
             is_total: obstacles.len() == parts.len()
                 && !self.has_open_values_file(tree, reach, permission),
             count: obstacles.len(),

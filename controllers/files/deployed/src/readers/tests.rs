@@ -135,7 +135,7 @@ impl Case {
     /// Returns the roots that keep edits out of the first applier's files.
     fn blocking(&mut self) -> Vec<String> {
         let build = self.live.builds[0].clone();
-        let shared = self.readers().shared_files_of(
+        let shared = self.readers().closed_files_of(
             self.tree().tree(),
             &build,
             &|owner| *owner == build.owner,
@@ -274,7 +274,7 @@ fn only_the_name_of_a_cluster_makes_a_generated_path_its_own() {
     let files = json!({"git": {"repoURL": URL, "files": [{"path": "apps/{{.name}}/app.json"}]}});
     let files = json!({"matrix": {"generators": [clusters, files]}});
 
-    for (generator, path, is_shared) in [
+    for (generator, path, has_other_readers) in [
         (files.clone(), "{{.path.path}}", false),
         (files, "apps/{{.stage}}", true),
         (clusters.clone(), "apps/prod", true),
@@ -308,7 +308,7 @@ fn only_the_name_of_a_cluster_makes_a_generated_path_its_own() {
         };
         assert_eq!(
             case().blocking(),
-            Vec::from_iter(is_shared.then_some("set.yaml")),
+            Vec::from_iter(has_other_readers.then_some("set.yaml")),
             "{generator} {path}"
         );
         assert!(
@@ -444,12 +444,12 @@ fn a_kept_index_answers_like_a_new_one() {
     ];
 
     let mut case = flux_clusters(&[("a", stage("prod")), ("b", stage("test"))]);
-    for (file, content, is_shared) in steps {
+    for (file, content, has_other_readers) in steps {
         case.readers();
         case = case.with(file, content);
         assert_eq!(
             case.blocking(),
-            Vec::from_iter(is_shared.then_some("clusters/b")),
+            Vec::from_iter(has_other_readers.then_some("clusters/b")),
             "{file}"
         );
     }

@@ -64,7 +64,7 @@ impl Workspace<'_> {
             return Err(inexact());
         }
         written.files.extend(added.files);
-        written.shared_builds.extend(added.shared_builds);
+        written.affected_builds.extend(added.affected_builds);
         Ok(file)
     }
 

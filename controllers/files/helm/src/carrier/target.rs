@@ -30,7 +30,7 @@ pub struct Target {
 
 impl Target {
     /// Adds the other way to a refusal of a parent: a values file that other deployments read.
-    pub(super) fn with_shared_file(&self, stop: Stop) -> Stop {
+    pub(super) fn with_file_of_others(&self, stop: Stop) -> Stop {
         let mut layers = self.layers.iter().zip(&self.other_readers).rev();
         let obstacle = layers.find_map(|(layer, others)| match &layer.access {
             Access::Closed(obstacle) if others.is_some() => Some(obstacle),
@@ -200,11 +200,11 @@ impl Workspace<'_> {
             (deployed::Access::Closed(it), _) => closed(format!("{file} {}", it.cause), &it.remedy),
             (_, Some(note)) if !self.policy.kustomize.edit_shared_files => closed(note, UNSHARE),
             _ if is_absent_entry => Access::Inline,
-            (_, Some(_)) if self.policy.shares_as_last_resort() => Access::LastResort,
+            (_, Some(_)) if self.policy.edits_base_as_last_resort() => Access::LastResort,
             (deployed::Access::LastResort, _) => Access::LastResort,
-            (deployed::Access::Shared, _) | (_, Some(_)) => Access::Shared,
+            (deployed::Access::ReadByOthers, _) | (_, Some(_)) => Access::ReadByOthers,
             // A chart's defaults are for every release, also a later one.
-            (deployed::Access::Own, None) if is_below_own_values => Access::Shared,
+            (deployed::Access::Own, None) if is_below_own_values => Access::ReadByOthers,
             (deployed::Access::Own, None) => Access::Own,
         };
         Ok((access, neighbour.or_else(|| others.note())))

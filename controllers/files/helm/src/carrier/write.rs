@@ -66,7 +66,7 @@ pub struct Written {
     /// The file of each changed parameter.
     pub(super) parameter_files: BTreeMap<String, RepoPath>,
     /// The builds outside the folder that change too.
-    pub shared_builds: BTreeSet<FolderPath>,
+    pub affected_builds: BTreeSet<FolderPath>,
     pub notes: Vec<String>,
 }
 
@@ -222,7 +222,7 @@ impl Workspace<'_> {
             let file = workspace
                 .edit_object(edit.object, edit.value, lend(&mut helm), &mut written)
                 .map_err(|stop| match release.is_generated() {
-                    true => target.with_shared_file(stop),
+                    true => target.with_file_of_others(stop),
                     false => stop,
                 })?;
             for at in edit.layers {
@@ -360,7 +360,7 @@ impl Workspace<'_> {
             };
             written.files.insert(edit.path, content);
         }
-        written.shared_builds.extend(outcome.shared_builds);
+        written.affected_builds.extend(outcome.affected_builds);
         Ok(file)
     }
 

@@ -132,11 +132,11 @@ impl<'a> Candidates<'a> {
         let name = words(name);
         let matches = |path: &Path| {
             let own = words(path.last().map_or("", String::as_str));
-            let shared = own.intersection(&name).count();
-            shared > 0
-                && (shared == name.len()
-                    || (shared == own.len()
-                        && (2 * shared > name.len() || name.is_subset(&words(&path.join(" "))))))
+            let common = own.intersection(&name).count();
+            common > 0
+                && (common == name.len()
+                    || (common == own.len()
+                        && (2 * common > name.len() || name.is_subset(&words(&path.join(" "))))))
         };
         self.known
             .paths
@@ -368,7 +368,7 @@ impl<'a> Candidates<'a> {
                 }
             };
             if !held.is_object()
-                || !self.known.is_owned(keys(path))
+                || !self.known.is_set_by_release(keys(path))
                 || !describes_object()
                 || self.is_spelled_out(path, held)
             {

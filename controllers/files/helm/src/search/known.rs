@@ -76,7 +76,7 @@ impl<'a> Known<'a> {
     }
 
     /// Returns whether the release sets the path, as opposed to the chart.
-    pub(super) fn is_owned(&self, path: &[String]) -> bool {
+    pub(super) fn is_set_by_release(&self, path: &[String]) -> bool {
         self.values
             .layers
             .iter()

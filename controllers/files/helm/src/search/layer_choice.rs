@@ -22,7 +22,7 @@ pub enum Access {
     /// Like `Own`, but a layer that is not read would override a new key without our knowing.
     ExistingKeys,
     /// Other deployments may read it. It takes a value only if no own layer has the effect.
-    Shared,
+    ReadByOthers,
     /// An inline field that has to be created or patched.
     Inline,
     /// Other deployments read it. It takes a value only if no inline field has the effect either.
@@ -60,10 +60,10 @@ pub(crate) fn choose(
     // A pipeline may replace a file that has only its image, and other values in it would be lost.
     let innermost = with(Access::Own).min_by_key(|at| {
         let layer = &layers[*at];
-        (Reverse(shared_depth(layer, keys)), has_only_images(layer))
+        (Reverse(existing_depth(layer, keys)), has_only_images(layer))
     });
     let chosen = innermost
-        .or_else(|| with(Access::Shared).next_back())
+        .or_else(|| with(Access::ReadByOthers).next_back())
         .or_else(|| with(Access::Inline).next_back())
         .or_else(|| with(Access::LastResort).next_back());
     if let Some(at) = chosen {
@@ -89,7 +89,7 @@ fn sets(layer: &Value, keys: &[String]) -> bool {
 }
 
 /// Counts the maps above a value that a layer has.
-fn shared_depth(layer: &Value, keys: &[String]) -> usize {
+fn existing_depth(layer: &Value, keys: &[String]) -> usize {
     (1..keys.len())
         .take_while(|depth| get(layer, &keys[..*depth]).is_some())
         .count()

@@ -94,7 +94,7 @@ pub(super) fn search(program: &mut Renders<'_>, request: &Request) -> Result<Fou
     let mut request = request.clone();
     // `sharedFiles: Edit` is no wish to create or delete an object elsewhere too.
     for layer in &mut request.layers {
-        if matches!(layer.access, Access::Shared | Access::LastResort) {
+        if matches!(layer.access, Access::ReadByOthers | Access::LastResort) {
             layer.access = Access::Closed(Obstacle {
                 reason: "other deployments may read its values".to_owned(),
                 remedy: "give the release a values file of its own as its last layer".to_owned(),

@@ -80,7 +80,7 @@ pub(super) fn context(known: &Known<'_>, goal: &Goal<'_>, rendered: &Value) -> W
 
 /// Returns how likely a path is behind a field with the words of `context`.
 pub(super) fn score(known: &Known<'_>, context: &Words, path: &[String]) -> i32 {
-    let mut score = i32::from(known.is_owned(path));
+    let mut score = i32::from(known.is_set_by_release(path));
     let mut seen = Words::new();
     for (depth, step) in path.iter().enumerate() {
         for word in words(step)
@@ -89,7 +89,7 @@ pub(super) fn score(known: &Known<'_>, context: &Words, path: &[String]) -> i32 
         {
             if context.contains(&word) {
                 score += 1;
-            } else if !known.is_owned(&path[..=depth]) {
+            } else if !known.is_set_by_release(&path[..=depth]) {
                 score -= 2;
             }
         }
@@ -99,5 +99,5 @@ pub(super) fn score(known: &Known<'_>, context: &Words, path: &[String]) -> i32 
     }
     let is_list =
         get(known.effective, keys(path)).is_some_and(|value| value.is_array() && !is_empty(value));
-    score - 2 * i32::from(is_list && !known.is_owned(keys(path)))
+    score - 2 * i32::from(is_list && !known.is_set_by_release(keys(path)))
 }

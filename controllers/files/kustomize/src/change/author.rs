@@ -198,7 +198,8 @@ impl<'a> Author<'a> {
             return Ok(None);
         }
 
-        // The patches take as little as possible: what cannot be edited, then also what shared patches supply, then all.
+        // The patches take as little as possible: what cannot be edited, then also what patches of several objects
+        // supply, then all.
         let mut tried = None;
         for selection in [
             Selection::Unroutable(PatchMode::Edit),

@@ -239,9 +239,9 @@ fn components(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<BTreeSet<usize>> {
         let (sharing, apart): (Vec<_>, Vec<_>) = groups
             .into_iter()
             .partition(|(_, others)| !others.is_disjoint(&targets));
-        for (others, shared) in sharing {
+        for (others, common) in sharing {
             members.extend(others);
-            targets.extend(shared);
+            targets.extend(common);
         }
         groups = apart;
         groups.push((members, targets));

@@ -29,7 +29,7 @@ impl Route<'_, '_> {
         let mut removed = Vec::new();
         for (at, node) in nodes.iter().enumerate().filter(|(at, _)| !is_kept(*at)) {
             let way = [way, &[Step::Item(at)]].concat();
-            self.check_owned(node, &way, true)?;
+            self.check_supplied(node, &way, true)?;
             match (own[at], &node.supplier) {
                 (Some(own), _) => removed.push(own),
                 (None, Supplier::Document(site)) => {

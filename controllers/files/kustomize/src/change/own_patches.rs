@@ -297,14 +297,14 @@ impl<'a> OwnPatches<'a> {
         let mut folders: Vec<FolderPath> =
             self.reader.patch_files().map(RepoPath::parent).collect();
         folders.dedup();
-        let shared = match &folders[..] {
+        let common = match &folders[..] {
             [folder] => folder
                 .join(&name)
                 .ok()
                 .filter(|file| self.folder.contains(file)),
             _ => None,
         };
-        let file = shared.or_else(|| self.folder.join(&name).ok())?;
+        let file = common.or_else(|| self.folder.join(&name).ok())?;
         (self.tree.files.get(&file).is_none() && !self.tree.files.is_folder(&file)).then_some(file)
     }
 }

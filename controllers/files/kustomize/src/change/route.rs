@@ -282,7 +282,7 @@ impl Route<'_, '_> {
                 {
                     return Ok(());
                 }
-                self.check_owned(node, way, true)?;
+                self.check_supplied(node, way, true)?;
                 let written = self.target(way)?;
                 self.say(written, DesiredValue::Nothing);
                 Ok(())
@@ -293,7 +293,7 @@ impl Route<'_, '_> {
 
     fn other(&mut self, way: &[Step], node: &Node, wanted: &Value) -> Result<(), Stop> {
         let Content::Scalar(old) = &node.content else {
-            self.check_owned(node, way, true)?;
+            self.check_supplied(node, way, true)?;
             let target = self.target(way)?;
             self.say(target, DesiredValue::Value(wanted.clone()));
             return Ok(());
@@ -370,7 +370,7 @@ impl Route<'_, '_> {
 
     /// Checks that the document supplies all of a value. Values that entries write into it need no check below the top
     /// level, because entries only write into what exists.
-    pub(super) fn check_owned(
+    pub(super) fn check_supplied(
         &mut self,
         node: &Node,
         way: &[Step],
@@ -389,7 +389,7 @@ impl Route<'_, '_> {
         for (step, node) in below {
             let mut way = way.to_vec();
             way.push(step);
-            self.check_owned(node, &way, false)?;
+            self.check_supplied(node, &way, false)?;
         }
         Ok(())
     }

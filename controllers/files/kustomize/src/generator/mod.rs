@@ -57,7 +57,7 @@ pub struct Input<'b> {
     pub bytes: &'b [u8],
 }
 
-/// An entry's `options:`, or the shared `generatorOptions:`.
+/// An entry's `options:`, or the global `generatorOptions:`.
 #[derive(Debug, Clone, Default)]
 pub struct GeneratorOptions {
     /// Labels to add to generated objects.
@@ -91,13 +91,13 @@ pub enum GeneratorProblem {
     Source(SourceProblem),
 }
 
-/// Generates the object of an entry. The entry's own options override the shared ones.
+/// Generates the object of an entry. The entry's own options override the global ones.
 ///
 /// # Errors
 /// Returns what kustomize would not generate either.
 pub fn generate(
     entry: &GeneratorEntry<'_>,
-    shared: &GeneratorOptions,
+    global: &GeneratorOptions,
 ) -> Result<Node, GeneratorError> {
     if entry.name.value.is_empty() {
         return Err(GeneratorError {
@@ -108,11 +108,11 @@ pub fn generate(
     let mut object = Fields::default();
     object.put("apiVersion", "v1", Supplier::Synthesised);
     object.put("kind", "ConfigMap", Supplier::Synthesised);
-    object.nest("metadata", metadata(entry, shared), Supplier::Synthesised);
+    object.nest("metadata", metadata(entry, global), Supplier::Synthesised);
     let (data, binary_data) = data(entry)?;
     object.nest("data", data, Supplier::Entry(entry.site));
     object.nest("binaryData", binary_data, Supplier::Entry(entry.site));
-    if let Some(site) = entry.options.immutable.or(shared.immutable) {
+    if let Some(site) = entry.options.immutable.or(global.immutable) {
         object.put("immutable", true, Supplier::Entry(site));
     }
     Ok(object.into_node(Supplier::Synthesised))
@@ -121,7 +121,7 @@ pub fn generate(
 /// Generates the Secret of an entry. An error holds only a position, because the input is secret.
 pub(crate) fn generate_secret(
     entry: &GeneratorEntry<'_>,
-    shared: &GeneratorOptions,
+    global: &GeneratorOptions,
     secret_type: Option<&Text>,
 ) -> Result<Node, Site> {
     let mut data = Fields::default();
@@ -134,7 +134,7 @@ pub(crate) fn generate_secret(
     let mut object = Fields::default();
     object.put("apiVersion", "v1", Supplier::Synthesised);
     object.put("kind", "Secret", Supplier::Synthesised);
-    object.nest("metadata", metadata(entry, shared), Supplier::Synthesised);
+    object.nest("metadata", metadata(entry, global), Supplier::Synthesised);
     match secret_type {
         Some(text) => object.put("type", text.value.as_str(), Supplier::Entry(text.site)),
         None => object.put("type", "Opaque", Supplier::Synthesised),
@@ -143,13 +143,13 @@ pub(crate) fn generate_secret(
         "data".to_owned(),
         data.into_node(Supplier::Entry(entry.site)),
     );
-    if let Some(site) = entry.options.immutable.or(shared.immutable) {
+    if let Some(site) = entry.options.immutable.or(global.immutable) {
         object.put("immutable", true, Supplier::Entry(site));
     }
     Ok(object.into_node(Supplier::Synthesised))
 }
 
-fn metadata(entry: &GeneratorEntry<'_>, shared: &GeneratorOptions) -> Fields {
+fn metadata(entry: &GeneratorEntry<'_>, global: &GeneratorOptions) -> Fields {
     let mut metadata = Fields::default();
     let name = &entry.name;
     metadata.put("name", name.value.as_str(), Supplier::Entry(name.site));
@@ -159,20 +159,20 @@ fn metadata(entry: &GeneratorEntry<'_>, shared: &GeneratorOptions) -> Fields {
         metadata.put("namespace", namespace.value.as_str(), supplier);
     }
     let own = &entry.options;
-    let labels = joined(&own.labels, &shared.labels, Supplier::Label);
+    let labels = joined(&own.labels, &global.labels, Supplier::Label);
     metadata.nest("labels", labels, Supplier::Synthesised);
-    let annotations = joined(&own.annotations, &shared.annotations, Supplier::Annotation);
+    let annotations = joined(&own.annotations, &global.annotations, Supplier::Annotation);
     metadata.nest("annotations", annotations, Supplier::Synthesised);
     metadata
 }
 
 fn joined(
     own: &BTreeMap<String, Text>,
-    shared: &BTreeMap<String, Text>,
+    global: &BTreeMap<String, Text>,
     supplier: fn(Site) -> Supplier,
 ) -> Fields {
     let mut joined = Fields::default();
-    for (key, text) in shared.iter().chain(own) {
+    for (key, text) in global.iter().chain(own) {
         joined.put(key, text.value.as_str(), supplier(text.site));
     }
     joined

@@ -274,8 +274,8 @@ impl Joining {
         if is_ciphertext(name) || namespace.as_deref().is_some_and(is_ciphertext) {
             return (Join::NoObject, namespace);
         }
-        let valid = namespace.as_ref().map(Namespace::shared).transpose();
-        let join = match (valid, ObjectName::shared(name)) {
+        let valid = namespace.as_ref().map(Namespace::from_arc).transpose();
+        let join = match (valid, ObjectName::from_arc(name)) {
             (Ok(namespace), Ok(name)) => Join::Object(ResourceId {
                 type_id: known.type_id.clone(),
                 namespace,

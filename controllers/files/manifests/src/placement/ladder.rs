@@ -97,7 +97,7 @@ fn declared(
     field: &str,
 ) -> Result<RepoPath, Unplaced> {
     if subject.served.sensitive && !tells_apart {
-        return Err(Unplaced::SharedTemplate {
+        return Err(Unplaced::CollidingTemplate {
             field: field.to_owned(),
         });
     }

@@ -19,7 +19,7 @@ pub enum Unplaced {
     #[error(
         "{field} can give one file to several objects, and a sensitive object never shares one"
     )]
-    SharedTemplate {
+    CollidingTemplate {
         /// The field of the configuration that asked for it.
         field: String,
     },
@@ -54,7 +54,7 @@ impl Unplaced {
     pub fn code(&self) -> RefusalCode {
         match self {
             Self::InvalidPath { .. } => RefusalCode::InvalidPath,
-            Self::SharedTemplate { .. } | Self::SensitiveAppend { .. } => {
+            Self::CollidingTemplate { .. } | Self::SensitiveAppend { .. } => {
                 RefusalCode::SensitiveAppend
             }
             Self::PlaintextOntoEncrypted { .. } => RefusalCode::PlaintextOntoEncrypted,
@@ -67,7 +67,7 @@ impl Unplaced {
     pub fn refusal(&self, id: &ResourceId) -> Refusal {
         let path = match self {
             Self::InvalidPath { path, .. } => RepoPath::new(path.as_str()).ok(),
-            Self::SharedTemplate { .. } => None,
+            Self::CollidingTemplate { .. } => None,
             Self::SensitiveAppend { path }
             | Self::PlaintextOntoEncrypted { path }
             | Self::MixedSensitivityNewFile { path }
@@ -99,7 +99,7 @@ impl Unplaced {
             Self::InvalidPath { field: None, .. } | Self::MultiDocumentTarget { .. } => {
                 format!("{own_route}, or write the document by hand where it should live")
             }
-            Self::SharedTemplate { .. } | Self::SensitiveAppend { .. } => {
+            Self::CollidingTemplate { .. } | Self::SensitiveAppend { .. } => {
                 format!("{own_route} with {{namespace}} and {{name}}")
             }
             Self::PlaintextOntoEncrypted { .. } | Self::MixedSensitivityNewFile { .. } => {

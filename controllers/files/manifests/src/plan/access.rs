@@ -32,7 +32,7 @@ impl Planner<'_, '_> {
         }
         match self.access(roots, file) {
             Access::Closed(obstacle) => Some(refuse::closed(&obstacle)),
-            Access::Own | Access::Shared | Access::LastResort => None,
+            Access::Own | Access::ReadByOthers | Access::LastResort => None,
         }
     }
 
@@ -52,7 +52,7 @@ impl Planner<'_, '_> {
     }
 
     /// Says who else deploys all files of an applier. Under two names, a document is found for neither object.
-    pub(super) fn refuse_shared_applier(&self, applier: &ApplierOwner) -> Option<Refusal> {
+    pub(super) fn refuse_closed_applier(&self, applier: &ApplierOwner) -> Option<Refusal> {
         let (readers, builds) = (self.readers.as_ref()?, self.policy.applier_builds());
         let is_covered = |owner: &ApplierOwner| builds.iter().any(|build| build.owner == *owner);
         let permission = Permission {
@@ -60,10 +60,10 @@ impl Planner<'_, '_> {
             ..self.policy.permission()
         };
         let mut own = builds.iter().filter(|build| build.owner == *applier);
-        let shared = own
-            .find_map(|build| readers.shared_files_of(self.tree, build, &is_covered, permission))?;
-        let may_edit = self.policy.kustomize.edit_shared_files && !shared.obstacle.roots.is_empty();
-        (shared.is_total && !may_edit).then(|| refuse::closed(&shared.obstacle))
+        let closed = own
+            .find_map(|build| readers.closed_files_of(self.tree, build, &is_covered, permission))?;
+        let may_edit = self.policy.kustomize.edit_shared_files && !closed.obstacle.roots.is_empty();
+        (closed.is_total && !may_edit).then(|| refuse::closed(&closed.obstacle))
     }
 
     /// Returns those builds that read a file, or that get it as a new one.
@@ -106,17 +106,17 @@ impl Planner<'_, '_> {
     /// Refuses to encrypt a plain document that others deploy. They may not get the encrypted file, or have no key.
     pub(super) fn refuse_leaving_base(&self, id: &ResourceId, file: &RepoPath) -> Option<Refusal> {
         let roots = Vec::from_iter(self.folder.made(id).iter().map(|made| &made.root));
-        let is_shared = self
+        let has_other_readers = self
             .others(&roots, file)
             .is_some_and(|it| it.note().is_some());
         // Otherwise the change of the file is refused, with a better remedy.
         let may_be_written = self.policy.is_owned() && self.refuse_file(&roots, file).is_none();
-        (is_shared && may_be_written)
-            .then(|| refuse::of_object(id, refuse::plain_in_shared_base(file)))
+        (has_other_readers && may_be_written)
+            .then(|| refuse::of_object(id, refuse::plain_in_base_of_others(file)))
     }
 
     /// Refuses a new encrypted file that another deployment would read, unless that reads one with the same keys already.
-    pub(super) fn refuse_unshared_key(
+    pub(super) fn refuse_key_unknown_to_readers(
         &self,
         moved: &[FolderPath],
         contents: &BTreeMap<RepoPath, FileContent>,
@@ -143,7 +143,7 @@ impl Planner<'_, '_> {
                 .folder
                 .encrypted_like(bytes.as_bytes())
                 .any(is_read_by_all);
-            (!has_evidence).then(|| refuse::unshared_key(file, &note))
+            (!has_evidence).then(|| refuse::key_unknown_to_readers(file, &note))
         })
     }
 

@@ -31,9 +31,9 @@ impl Planner<'_, '_> {
             return Some(omitted.unwrap_or(Decision::LeftOut { why }));
         }
         let mut refusal = refuse::applied_elsewhere(object, owner);
-        if let Some(shared) = self.refuse_shared_applier(owner).filter(|_| !is_other) {
+        if let Some(closed) = self.refuse_closed_applier(owner).filter(|_| !is_other) {
             (refusal.message, refusal.remedy) =
-                (format!("{id}: {}", shared.message), shared.remedy);
+                (format!("{id}: {}", closed.message), closed.remedy);
         } else if let Some((at, is_missing)) = self.folder.unresolved(id, &object.served().kind)
             && !is_other
         {

@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
-use super::scope::{SharedFiles, scope};
+use super::scope::{OtherReaders, scope};
 use super::settle::normalizer;
 use super::unwritten::Comparison;
 use super::wanted::{comparable_in, scaled, wanted, without_namespace};
@@ -204,22 +204,19 @@ impl Planner<'_, '_> {
                 Err(refusal) => self.refuse(id, *refusal),
             }
         }
-        if self.policy.shares_as_last_resort() {
-            self.write_refused_to_shared_files(ids)?;
+        if self.policy.edits_base_as_last_resort() {
+            self.write_refused_as_last_resort(ids)?;
         }
         Ok(())
     }
 
-    /// An object that the shared files cannot take either keeps its first refusal.
-    fn write_refused_to_shared_files(
-        &mut self,
-        ids: BTreeSet<ResourceId>,
-    ) -> Result<(), ReadError> {
+    /// An object that the files with other readers cannot take either keeps its first refusal.
+    fn write_refused_as_last_resort(&mut self, ids: BTreeSet<ResourceId>) -> Result<(), ReadError> {
         for id in ids {
             let is_refused = matches!(self.decisions.get(&id), Some(Decision::Refused(_)));
             if is_refused
                 && self.differs_in_one_field(&id)
-                && let Ok(tried) = self.try_with(SharedFiles::LastResort, &BTreeSet::from([id]))?
+                && let Ok(tried) = self.try_with(OtherReaders::LastResort, &BTreeSet::from([id]))?
             {
                 self.take_changes(tried)?;
             }
@@ -227,7 +224,7 @@ impl Planner<'_, '_> {
         Ok(())
     }
 
-    /// Of several fields, only one may have been refused. The others must not reach a shared file with it.
+    /// Of several fields, only one may have been refused. The others must not reach a file with other readers.
     fn differs_in_one_field(&self, id: &ResourceId) -> bool {
         self.folder.made(id).iter().all(|made| {
             let desired = self.build_changes.get(&made.root).and_then(|it| it.get(id));
@@ -285,24 +282,26 @@ impl Planner<'_, '_> {
     ) -> Result<Result<Tried, Box<Refusal>>, ReadError> {
         // Where people own the folder, each input has its access beforehand. A mirror finds out by rendering.
         let attempts = match self.policy.is_owned() {
-            true => [SharedFiles::Override, SharedFiles::Edit],
-            false => [SharedFiles::Edit, SharedFiles::Override],
+            true => [OtherReaders::Override, OtherReaders::Edit],
+            false => [OtherReaders::Edit, OtherReaders::Override],
         };
         let first = match self.try_with(attempts[0], ids)? {
             Err(refusal) if ids.len() == 1 => *refusal,
             tried => return Ok(tried),
         };
-        let is_for_sharing = |refusal: &Refusal| refusal.issue == Some(IssueKind::WriteFanIn);
+        let is_for_other_readers = |refusal: &Refusal| refusal.issue == Some(IssueKind::WriteFanIn);
 
         if self.policy.is_owned() {
             // The second attempt only says whose file has the value.
             return Ok(Err(Box::new(match self.try_with(attempts[1], ids)? {
-                Err(shared) if is_for_sharing(&shared) && self.is_closed(ids) => *shared,
-                Err(shared) if is_for_sharing(&shared) => refuse::not_overridden(*shared, first),
+                Err(second) if is_for_other_readers(&second) && self.is_closed(ids) => *second,
+                Err(second) if is_for_other_readers(&second) => {
+                    refuse::not_overridden(*second, first)
+                }
                 _ => first,
             })));
         }
-        if !is_for_sharing(&first) {
+        if !is_for_other_readers(&first) {
             return Ok(Err(Box::new(first)));
         }
         let overridden = self.try_with(attempts[1], ids)?;
@@ -320,7 +319,7 @@ impl Planner<'_, '_> {
 
     fn try_with(
         &mut self,
-        shared: SharedFiles,
+        other_readers: OtherReaders,
         ids: &BTreeSet<ResourceId>,
     ) -> Result<Result<Tried, Box<Refusal>>, ReadError> {
         let mut tried = Tried {
@@ -330,7 +329,7 @@ impl Planner<'_, '_> {
             renders: BTreeMap::new(),
         };
         let all = std::mem::take(&mut self.build_changes);
-        let result = self.try_each(&all, shared, ids, &mut tried);
+        let result = self.try_each(&all, other_readers, ids, &mut tried);
         self.build_changes = all;
         if let Err(refusal) = result? {
             return Ok(Err(refusal));
@@ -370,7 +369,7 @@ impl Planner<'_, '_> {
     fn try_each(
         &mut self,
         desired_changes: &BuildChanges,
-        shared: SharedFiles,
+        other_readers: OtherReaders,
         ids: &BTreeSet<ResourceId>,
         tried: &mut Tried,
     ) -> Result<Result<(), Box<Refusal>>, ReadError> {
@@ -397,8 +396,9 @@ impl Planner<'_, '_> {
                 .filter(|(id, _)| ids.contains(id))
                 .map(|(_, wish)| wish.clone())
                 .collect();
-            let read_only = self.read_only_files(root, &render, shared);
-            let scope = scope(self.policy, root, shared, &read_only).counting_in_root(&counted);
+            let read_only = self.read_only_files(root, &render, other_readers);
+            let scope =
+                scope(self.policy, root, other_readers, &read_only).counting_in_root(&counted);
             let overlay = Overlay::new(self.tree, &tried.changed);
             let of = (root, &*render);
             let changed = change_render(overlay.tree(), of, scope, &desired_changes, self.cache);

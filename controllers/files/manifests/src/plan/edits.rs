@@ -274,7 +274,10 @@ fn remove(
         work.removals.retain(|index, gone| {
             let document = document_at(documents, *index);
             for id in gone.iter().filter(|_| document.encrypted) {
-                refused.insert(id.clone(), refuse::shared_encrypted_file(id, document));
+                refused.insert(
+                    id.clone(),
+                    refuse::encrypted_file_of_several_documents(id, document),
+                );
             }
             !document.encrypted
         });

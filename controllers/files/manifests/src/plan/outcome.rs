@@ -41,7 +41,7 @@ pub struct Outcome {
     /// The fields that differ, and what is left unwritten without a refusal.
     pub differences: super::Differences,
     /// The builds outside the folder that share a changed file, where the target allows that.
-    pub shared_builds: BTreeSet<model::FolderPath>,
+    pub affected_builds: BTreeSet<model::FolderPath>,
     /// The hashed ConfigMaps that get another name. Empty unless the mode is `Explain`.
     pub renames: Vec<Rename>,
     /// The details of the refusals, if requested.
@@ -436,7 +436,7 @@ impl Outcome {
             partly_refused: BTreeMap::new(),
             text_conflicts: BTreeMap::new(),
             differences: super::Differences::default(),
-            shared_builds: BTreeSet::new(),
+            affected_builds: BTreeSet::new(),
             renames: Vec::new(),
             explanations: Explanations::default(),
             is_plain_folder: false,

@@ -82,10 +82,10 @@ impl Planner<'_, '_> {
         let is_fan_in =
             elsewhere.len() + moved.iter().filter(|root| !included.contains(root)).count() > 1;
         if is_fan_in && (is_permitted || self.policy.kustomize.edit_shared_files) {
-            self.shared_builds.extend(elsewhere);
+            self.affected_builds.extend(elsewhere);
             return Ok(None);
         }
-        Ok(is_fan_in.then(|| refuse::shared_file(&kustomize::file_in(last))))
+        Ok(is_fan_in.then(|| refuse::file_of_several_builds(&kustomize::file_in(last))))
     }
 
     /// Returns those builds whose output changes, or the refusal for one that breaks.

@@ -80,7 +80,7 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) uncovered: Vec<ResourceId>,
     pub(super) scaled: Vec<Scaled>,
     pub(super) differences: Differences,
-    pub(super) shared_builds: BTreeSet<FolderPath>,
+    pub(super) affected_builds: BTreeSet<FolderPath>,
     pub(super) decisions: BTreeMap<ResourceId, Decision>,
 }
 
@@ -122,7 +122,7 @@ impl<'a, 's> Planner<'a, 's> {
             uncovered: Vec::new(),
             scaled: Vec::new(),
             differences: Differences::default(),
-            shared_builds: BTreeSet::new(),
+            affected_builds: BTreeSet::new(),
             decisions: BTreeMap::new(),
         }
     }
@@ -405,11 +405,11 @@ impl<'a, 's> Planner<'a, 's> {
         if document.is_none() && folder.made(id).is_empty() {
             return Decision::refused(refuse::of_object(id, refuse::closed_build(&path)));
         }
-        let is_shared = folder
+        let needs_patch = folder
             .made(id)
             .iter()
             .any(|it| self.deletes_by_patch(&it.root, &path));
-        let Some(document) = document.filter(|_| !is_shared) else {
+        let Some(document) = document.filter(|_| !needs_patch) else {
             self.built_removals.insert(id.clone());
             return Decision::Removed { path };
         };
@@ -553,7 +553,7 @@ impl<'a, 's> Planner<'a, 's> {
             supplied: Vec::new(),
             partly_refused: BTreeMap::new(),
             text_conflicts: BTreeMap::new(),
-            shared_builds: self.shared_builds,
+            affected_builds: self.affected_builds,
             renames: Vec::new(),
             explanations: Explanations::default(),
             differences: self.differences,

@@ -144,7 +144,7 @@ impl Policy {
     }
 
     /// Whether `sharedFiles: Edit` opens a base of other deployments only for what no override can hold.
-    pub fn shares_as_last_resort(&self) -> bool {
+    pub fn edits_base_as_last_resort(&self) -> bool {
         let options = &self.kustomize;
         self.is_owned() && options.edit_shared_files && options.patches == PatchMode::Author
     }
@@ -153,7 +153,7 @@ impl Policy {
         Permission {
             covers_appliers: self.applications().is_some(),
             edits_shared_files: self.kustomize.edit_shared_files,
-            prefers_override: self.shares_as_last_resort(),
+            prefers_override: self.edits_base_as_last_resort(),
         }
     }
 

@@ -13,7 +13,7 @@ use super::deployed::{comparable, differ};
 use super::outcome::Decision;
 use super::planner::Planner;
 use super::refuse;
-use super::scope::{SharedFiles, scope};
+use super::scope::{OtherReaders, scope};
 use super::substitution::applier_substitutes;
 use super::supplied::is_amount;
 use super::wanted::{wanted_whole, without_defaults};
@@ -144,8 +144,8 @@ impl<'a> Planner<'a, '_> {
             before,
             apply: &apply,
         };
-        let read_only = self.read_only_files(root, &render, SharedFiles::Override);
-        let scope = scope(self.policy, root, SharedFiles::Override, &read_only);
+        let read_only = self.read_only_files(root, &render, OtherReaders::Override);
+        let scope = scope(self.policy, root, OtherReaders::Override, &read_only);
         let files = Overlay::new(self.tree, &changed);
         match override_remote(files.tree(), root, scope, &edit, self.cache) {
             Ok(authored) => Ok(authored),

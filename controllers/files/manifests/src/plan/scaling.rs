@@ -25,7 +25,7 @@ pub fn accept_scaling_by(author: &Author, intents: &mut [Intent]) {
         return;
     }
     for object in intents.iter_mut().flat_map(Intent::objects_mut) {
-        if object.has_unowned_replicas() && is_scaled(object) {
+        if object.has_unmanaged_replicas() && is_scaled(object) {
             *object = Arc::new(object.map_object(|live| live.scaled_by_hand()));
         }
     }
@@ -63,7 +63,7 @@ pub fn with_manual_scaling(
             None => differing.contains(id),
             Some(_) => is_scaled(object) && (differing.contains(id) || left_out.contains(id)),
         };
-        if !matters || !object.has_unowned_replicas() {
+        if !matters || !object.has_unmanaged_replicas() {
             continue;
         }
         let listed =
@@ -95,7 +95,7 @@ pub fn report_unknown_scaling(
     for Scaled { id, path, .. } in &outcome.scaled {
         if id.namespace.as_ref().is_some_and(&is_unknown)
             && let Some(DesiredChange::Upsert(object)) = changes.get(id)
-            && object.has_unowned_replicas()
+            && object.has_unmanaged_replicas()
             && (object.changed_fields().is_none() || is_scaled(object))
         {
             let refusal = refuse::autoscalers_unknown(id, path);

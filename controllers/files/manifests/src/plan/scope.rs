@@ -13,7 +13,7 @@ use super::policy::Policy;
 
 /// What an attempt does with a value from a file that another deployment reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum SharedFiles {
+pub(super) enum OtherReaders {
     /// It edits the file, and is refused later if that affects the other deployment.
     Edit,
     Override,
@@ -24,19 +24,19 @@ pub(super) enum SharedFiles {
 pub(super) fn scope<'s>(
     policy: &'s Policy,
     root: &'s FolderPath,
-    shared: SharedFiles,
+    other_readers: OtherReaders,
     read_only: &'s BTreeSet<RepoPath>,
 ) -> Scope<'s> {
-    let patches = match shared {
-        // Authoring computes our patch anew, which would move its earlier overrides into the shared file.
-        SharedFiles::LastResort => PatchMode::Edit,
-        SharedFiles::Edit | SharedFiles::Override => policy.kustomize.patches,
+    let patches = match other_readers {
+        // Authoring computes our patch anew, which would move its earlier overrides into the base.
+        OtherReaders::LastResort => PatchMode::Edit,
+        OtherReaders::Edit | OtherReaders::Override => policy.kustomize.patches,
     };
-    match (policy.is_owned(), shared) {
+    match (policy.is_owned(), other_readers) {
         (true, _) => Scope::new(&policy.folder, patches)
             .owned(&policy.inputs_beside, read_only)
             .with_all_routes(policy.takes_all_routes()),
-        (false, SharedFiles::Override) => Scope::new(root, patches),
+        (false, OtherReaders::Override) => Scope::new(root, patches),
         (false, _) => Scope::new(&policy.folder, patches),
     }
 }
@@ -47,14 +47,14 @@ impl Planner<'_, '_> {
         &self,
         root: &FolderPath,
         render: &Render,
-        shared: SharedFiles,
+        other_readers: OtherReaders,
     ) -> BTreeSet<RepoPath> {
         let authors_patches = self.policy.kustomize.patches == PatchMode::Author;
-        let is_read_only = |file: &&RepoPath| match (shared, self.access(&[root], file)) {
+        let is_read_only = |file: &&RepoPath| match (other_readers, self.access(&[root], file)) {
             _ if authors_patches && WRITTEN_BY_FLUX.contains(&file.file_name()) => true,
-            (SharedFiles::Edit | SharedFiles::LastResort, _) => false,
-            (SharedFiles::Override, Access::Closed(_) | Access::LastResort) => true,
-            (SharedFiles::Override, Access::Own | Access::Shared) => {
+            (OtherReaders::Edit | OtherReaders::LastResort, _) => false,
+            (OtherReaders::Override, Access::Closed(_) | Access::LastResort) => true,
+            (OtherReaders::Override, Access::Own | Access::ReadByOthers) => {
                 self.folder.holder_of(file).is_some()
             }
         };

@@ -385,7 +385,7 @@ impl Planner<'_, '_> {
             moved.push(root);
         }
         let refusal = self.check_other_deployments(&moved, &changed)?;
-        Ok(refusal.or_else(|| self.refuse_unshared_key(&moved, contents)))
+        Ok(refusal.or_else(|| self.refuse_key_unknown_to_readers(&moved, contents)))
     }
 
     /// Refuses a new encrypted document with a value that the build overrides or removes.

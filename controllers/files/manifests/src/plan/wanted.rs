@@ -52,7 +52,7 @@ pub fn without_defaults(desired: &DesiredObject, defaults: &Defaults) -> Value {
     let mut value = wanted_whole(&Value::Object(Map::new()), desired, defaults);
     // Scaling to zero leaves the count without a manager, and omitting it would start the workload.
     let live = Value::Object(desired.new_document());
-    if desired.has_unowned_replicas() && live["spec"]["replicas"] == 0 {
+    if desired.has_unmanaged_replicas() && live["spec"]["replicas"] == 0 {
         copy(&live, &mut value, &["spec", "replicas"]);
     }
     copy(&live, &mut value, &["metadata", "finalizers"]);
@@ -330,7 +330,7 @@ pub(crate) fn scaled(path: &RepoPath, held: &Value, desired: &DesiredObject) -> 
         let live = rest.iter().try_fold(live, |at, key| at.get(key))?;
         let is_default = *live == 1 && !Defaults::is_custom(&desired.id().type_id);
         let held = match held {
-            None if desired.has_unowned_replicas() && !is_default => &Value::Null,
+            None if desired.has_unmanaged_replicas() && !is_default => &Value::Null,
             held => held?,
         };
         (!yaml::same(held, live)).then(|| Scaled {

@@ -49,7 +49,7 @@ fn applied_from(mut repo: TestRepo, path: &str) -> TestRepo {
 fn captured(repo: &TestRepo, yaml: &str) -> DesiredObject {
     repo.policy
         .capture
-        .sanitize(&repo.live(yaml), FolderKind::Shared)
+        .sanitize(&repo.live(yaml), FolderKind::Owned)
         .unwrap()
 }
 

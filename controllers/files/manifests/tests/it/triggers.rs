@@ -46,7 +46,7 @@ fn an_object_that_is_created_suspended_is_committed_so() {
     let mut repo = edits_only();
     let live = repo.live(&object(RELEASE, "", "x: 1, suspend: true"));
     let capture = &repo.policy.capture;
-    let created = capture.sanitize(&live, model::capture::FolderKind::Shared);
+    let created = capture.sanitize(&live, model::capture::FolderKind::Owned);
 
     let outcome = repo.apply(&event(created.unwrap()));
     assert!(

@@ -43,7 +43,7 @@ pub(super) fn may_be_edited(object: &Edit, policy: &Policy) -> bool {
 
 /// One is also the default of a manifest without a count.
 fn has_unknown_scaler(object: &DesiredObject) -> bool {
-    object.has_unowned_replicas()
+    object.has_unmanaged_replicas()
         && replicas()
             .get(&object.value().into())
             .is_some_and(|count| *count != 1)
@@ -570,7 +570,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
     /// A count that has no field manager, or that the chart does not render yet, is written only if no autoscaler targets
     /// the workload.
     pub(super) fn may_write_count(&mut self, object: &DesiredObject, work: &Work<'_>) -> bool {
-        let is_persons = !object.has_unowned_replicas();
+        let is_persons = !object.has_unmanaged_replicas();
         // The search ignores the count of a recorded autoscaler.
         let is_recorded = object.is_scaled_or_held(&replicas());
         if is_recorded || (is_persons && self.planner.cluster.is_none()) {

@@ -224,7 +224,7 @@ impl<'c, 'p> OtherObjects<'c, 'p> {
             let cluster = cluster.filter(|_| !served.sensitive).ok_or_else(unknown)?;
             let captured = |live| {
                 capture
-                    .sanitize(&live, FolderKind::Shared)
+                    .sanitize(&live, FolderKind::Owned)
                     .map_err(|_| unknown())
             };
             cluster.object(served, id)?.map(captured).transpose()

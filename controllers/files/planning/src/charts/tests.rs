@@ -343,7 +343,7 @@ fn a_snapshot_writes_nothing_beside_hidden_values_without_a_stored_release() {
 fn an_unowned_count_beside_hidden_values_is_refused() {
     let file = format!("{RELEASE}  valuesFrom: [{{kind: Secret, name: web}}]\n");
     let listed = scaled_with_owner("helm", "f:template");
-    assert!(listed.has_unowned_replicas());
+    assert!(listed.has_unmanaged_replicas());
     let live = Live::new(&Before("2"));
     assert_eq!(
         outcome_with(&file, Intent::Upsert(listed), None, Some(&live)),

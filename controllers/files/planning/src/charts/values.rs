@@ -240,5 +240,5 @@ fn add_edits(outcome: &mut Outcome, written: Written, workspace: &Workspace<'_>)
         outcome.is_plain_folder = false;
     }
     outcome.edits.sort_by(|a, b| a.path.cmp(&b.path));
-    outcome.shared_builds.extend(written.shared_builds);
+    outcome.affected_builds.extend(written.affected_builds);
 }

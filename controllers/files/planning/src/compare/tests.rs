@@ -108,7 +108,7 @@ impl Case {
             objects: vec![Arc::new(
                 policy
                     .capture
-                    .sanitize(&live, FolderKind::Shared)
+                    .sanitize(&live, FolderKind::Owned)
                     .unwrap()
                     .with_ownership(&owners),
             )],

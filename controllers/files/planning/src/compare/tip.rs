@@ -93,7 +93,7 @@ pub(crate) fn keep_edits(
             // The planner asks whether an autoscaler set a count that has lost its manager.
             // One is also the default of a manifest that had no count.
             let is_scaled = !is_snapshot
-                && object.has_unowned_replicas()
+                && object.has_unmanaged_replicas()
                 && replicas()
                     .get(&document)
                     .zip(replicas().get(&object.value().into()))

@@ -48,7 +48,7 @@ impl Rendering {
         };
 
         // A count without a manager would match any document, and zero never has one.
-        let is_stopped = edit.has_unowned_replicas() && edit.value()["spec"]["replicas"] == 0;
+        let is_stopped = edit.has_unmanaged_replicas() && edit.value()["spec"]["replicas"] == 0;
         let matching = |rendered: &Value, state: &DesiredObject| match is_stopped {
             true => matching(rendered, &state.scaled_by_hand()),
             false => matching(rendered, state),

@@ -141,7 +141,7 @@ fn a_scale_to_zero_is_compared_although_its_count_has_no_manager() {
     let field = FieldPath::of_keys(&["spec", "replicas"]);
     let edit = Edit::of(&sanitize(&live).unwrap(), Some(vec![field.clone()]))
         .with_old_values(vec![OldValue::of(&field, &deployment(3))]);
-    assert!(edit.has_unowned_replicas());
+    assert!(edit.has_unmanaged_replicas());
 
     for (count, expected) in [(3, [true, false]), (0, [false, true]), (2, [false, false])] {
         let commit = Rendering::new(Some(deployment(count)), Some(&edit), |rendered, state| {

@@ -17,7 +17,7 @@ use super::deployment::{Deployment, View, keys_of};
 use super::effect::Effect;
 use super::marks::{Marks, Place};
 use super::record::Record;
-use super::site::SharedHelm;
+use super::site::LentHelm;
 use super::trial::Trial;
 
 /// Updates the records in the files that a plan writes.
@@ -28,7 +28,7 @@ pub(crate) fn annotate(
     helm: Option<(&mut dyn Program, &Settings)>,
     outcome: &mut Outcome,
 ) -> Result<(), ReadError> {
-    let helm = helm.map(|(program, settings)| SharedHelm::new(program, settings));
+    let helm = helm.map(|(program, settings)| LentHelm::new(program, settings));
     let may_have_override = |edit: &&FileEdit| match &edit.content {
         // A first tag is recorded in a person's line too.
         FileContent::Plain(bytes) => {
@@ -51,7 +51,7 @@ pub(crate) fn annotate(
         let mut deployment = Deployment::new(key, folder);
         let after = Overlay::new(tree, &crate::charts::contents(&outcome.edits));
         if let Some(readers) = readers {
-            let render_parent = helm.as_ref().map(SharedHelm::parent_renderer);
+            let render_parent = helm.as_ref().map(LentHelm::parent_renderer);
             let children = Children::of(readers, &files, &[tree, after.tree()], render_parent)?;
             deployment.add_children(children, folder, after.tree())?;
         }

@@ -25,9 +25,9 @@ pub(super) struct NewVersion {
 pub(super) enum Origin {
     /// Somebody, into a file that only this environment reads.
     OwnFile,
-    /// Flux's image automation, into a shared file.
+    /// Flux's image automation, into a file that several environments read.
     Automation,
-    SharedFile,
+    FileOfSeveral,
 }
 
 impl NewVersion {
@@ -86,7 +86,7 @@ impl NewVersion {
         match origin {
             Origin::OwnFile => true,
             Origin::Automation => !self.is_lower,
-            Origin::SharedFile => self.is_above_both,
+            Origin::FileOfSeveral => self.is_above_both,
         }
     }
 }
@@ -98,19 +98,19 @@ mod tests {
 
     #[test]
     fn only_a_deliberate_or_higher_version_of_the_same_image_is_a_release() {
-        use Origin::{Automation, OwnFile, SharedFile};
+        use Origin::{Automation, FileOfSeveral, OwnFile};
         for (recorded, own, hidden, releasing) in [
             (
                 "web:1.0",
                 "web:1.1",
                 "web:1.2",
-                &[OwnFile, Automation, SharedFile][..],
+                &[OwnFile, Automation, FileOfSeveral][..],
             ),
             (
                 "web:v1",
                 "web:v1.1-fix",
                 "web:v2@sha256:aa",
-                &[OwnFile, Automation, SharedFile],
+                &[OwnFile, Automation, FileOfSeveral],
             ),
             ("web:1.0.0", "web:2.0.0", "web:1.0.1", &[OwnFile]),
             ("web:3.0", "web:1.0", "web:2.0", &[OwnFile, Automation]),
@@ -133,7 +133,7 @@ mod tests {
                 hidden: Some(hidden.into()),
             };
             let version = NewVersion::of(&effect, &Record::parse(recorded));
-            let mut origins = vec![OwnFile, Automation, SharedFile];
+            let mut origins = vec![OwnFile, Automation, FileOfSeveral];
             origins.retain(|origin| version.as_ref().is_some_and(|it| it.is_release(*origin)));
             assert!(origins == releasing, "{recorded}, {own}, {hidden}");
         }

@@ -21,7 +21,7 @@ pub struct Site<'a, 'h> {
     pub(super) folder: &'a mut Folder,
     pub(super) tree: FileTree<'a>,
     pub(super) policy: &'a Policy,
-    helm: Option<SharedHelm<'h>>,
+    helm: Option<LentHelm<'h>>,
     /// Found on first use.
     readers: Option<Readers>,
     /// The releases that need no live Application.
@@ -30,12 +30,12 @@ pub struct Site<'a, 'h> {
 
 /// A deployment renders its parent chart with the program of its site.
 #[derive(Clone)]
-pub(super) struct SharedHelm<'h> {
+pub(super) struct LentHelm<'h> {
     pub(super) program: Rc<RefCell<&'h mut dyn Program>>,
     settings: &'h Settings,
 }
 
-impl<'h> SharedHelm<'h> {
+impl<'h> LentHelm<'h> {
     pub(super) fn new(program: &'h mut dyn Program, settings: &'h Settings) -> Self {
         Self {
             program: Rc::new(RefCell::new(program)),
@@ -64,7 +64,7 @@ impl<'a, 'h> Site<'a, 'h> {
         folder: &'a mut Folder,
         tree: FileTree<'a>,
         policy: &'a Policy,
-        helm: Option<SharedHelm<'h>>,
+        helm: Option<LentHelm<'h>>,
     ) -> Self {
         Self {
             folder,
@@ -87,11 +87,11 @@ impl<'a, 'h> Site<'a, 'h> {
         helm: Option<&'h mut Helm<'_>>,
     ) -> Result<Self, ReadError> {
         manifests::plan(folder, tree, &[], policy, manifests::Mode::Inspect, None)?;
-        let helm = helm.map(|it| SharedHelm::new(&mut *it.program, it.settings));
+        let helm = helm.map(|it| LentHelm::new(&mut *it.program, it.settings));
         Ok(Self::new(folder, tree, policy, helm))
     }
 
-    pub(super) fn lend_helm(&self) -> Option<SharedHelm<'h>> {
+    pub(super) fn lend_helm(&self) -> Option<LentHelm<'h>> {
         self.helm.clone()
     }
 
@@ -123,7 +123,7 @@ impl<'a, 'h> Site<'a, 'h> {
         let mut deployment = Deployment::new(key.clone(), self.folder);
         // An override stays known after the setting is taken back.
         if applications.is_some() {
-            let render_parent = self.helm.as_ref().map(SharedHelm::parent_renderer);
+            let render_parent = self.helm.as_ref().map(LentHelm::parent_renderer);
             let children = Children::of(&self.readers()?, files, &[self.tree], render_parent)?;
             deployment.add_children(children, self.folder, self.tree)?;
         }

@@ -212,7 +212,7 @@ impl Judge<'_, '_> {
                         Origin::OwnFile
                     }
                     Some(source) if source.is_automated => Origin::Automation,
-                    _ => Origin::SharedFile,
+                    _ => Origin::FileOfSeveral,
                 };
             if !version.is_release(origin) {
                 return Ok(false);

@@ -86,7 +86,7 @@ impl Case {
             served: served(),
             value: value.as_object().unwrap().clone(),
         };
-        let object = capture.sanitize(&live, FolderKind::Shared).unwrap();
+        let object = capture.sanitize(&live, FolderKind::Owned).unwrap();
         (!entries.is_empty()).then(|| Arc::new(object.with_ownership(&capture.ownership(&live))))
     }
 

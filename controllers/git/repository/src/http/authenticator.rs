@@ -47,7 +47,7 @@ impl Authenticator {
             .map_err(|error| RemoteError::AppRefused {
                 detail: error.to_string(),
             })?;
-        Ok(Self::App(TokenCache::shared(TokenRequest {
+        Ok(Self::App(TokenCache::for_request(TokenRequest {
             app,
             repository,
             purpose,

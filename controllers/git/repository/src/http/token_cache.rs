@@ -36,7 +36,7 @@ struct Tokens {
 
 impl TokenCache {
     /// Returns the cache that all equal requests share.
-    pub(super) fn shared(request: TokenRequest) -> Arc<Self> {
+    pub(super) fn for_request(request: TokenRequest) -> Arc<Self> {
         let mut caches = lock(&CACHES);
         caches.retain(|cache| Arc::strong_count(cache) > 1 || cache.valid().is_some());
         if let Some(cache) = caches.iter().find(|cache| cache.request == request) {
@@ -133,7 +133,7 @@ mod tests {
             panic!("not an App");
         };
         let url = RepositoryUrl::new(&server.url("acme/app")).unwrap();
-        let cache = TokenCache::shared(TokenRequest {
+        let cache = TokenCache::for_request(TokenRequest {
             repository: app.repository(&url).unwrap(),
             app,
             purpose: Purpose::Git,

@@ -20,8 +20,8 @@ pub struct Changes {
     pub objects: BTreeMap<ResourceId, ObjectChange>,
     /// The names of the source clusters.
     pub clusters: BTreeSet<String>,
-    /// Whether an applier may revert the edits until they are merged.
-    pub is_shared: bool,
+    /// Whether people own a folder, so that an applier may revert the edits until they are merged.
+    pub is_owned: bool,
     /// The commit messages that say more than `objects`, oldest first, each with the name of its author.
     pub messages: Vec<(String, String)>,
     /// The subjects of our commits whose objects have no document, such as the output of a chart. Oldest first.
@@ -76,7 +76,7 @@ impl Changes {
             self.title(),
             clusters.join(",")
         );
-        let note = match self.is_shared {
+        let note = match self.is_owned {
             true => {
                 "Flux or Argo CD may revert these edits in the cluster until they are merged.\n\n"
             }

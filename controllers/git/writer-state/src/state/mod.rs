@@ -12,6 +12,7 @@
 mod applies;
 mod changes;
 mod comparison;
+mod controller_owned;
 mod deferred;
 mod edit_reports;
 mod edit_values;
@@ -19,7 +20,6 @@ mod eviction;
 mod gaps;
 mod outcome;
 mod overrides;
-mod owned;
 mod pauses;
 mod permit;
 mod prune_limit;
@@ -491,7 +491,7 @@ impl BranchState {
                 self.carry_out(now, requests);
             }
             BranchMessage::PushNotice => {
-                if !self.saves.holds_shared_window(&self.windows) {
+                if !self.saves.holds_window_that_others_close(&self.windows) {
                     self.close_windows_if(now, |window| !window.is_personal());
                 }
                 self.ls_remote_wanted = true;

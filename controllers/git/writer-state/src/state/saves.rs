@@ -111,7 +111,7 @@ impl Saves {
     }
 
     /// Returns whether a save is attached to a window that the changes of others close.
-    pub(super) fn holds_shared_window(&self, windows: &[OpenWindow]) -> bool {
+    pub(super) fn holds_window_that_others_close(&self, windows: &[OpenWindow]) -> bool {
         windows
             .iter()
             .any(|window| !window.is_personal() && self.attached_to(window).is_some())

@@ -59,7 +59,7 @@ pub struct TargetState {
     pub last_commit: Option<CommitId>,
     pub(super) snapshots: NextSnapshots,
     /// The controller-owned objects whose documents no scan has looked for yet, and whether the running cycle does.
-    pub(super) unchecked_owned: BTreeMap<ResourceId, bool>,
+    pub(super) unchecked_controller_owned: BTreeMap<ResourceId, bool>,
     /// The commit at which the folder was last scanned.
     scanned_at: Option<CommitId>,
     /// Whether a write was refused although the scan before it accepted the folder.
@@ -224,7 +224,9 @@ impl Targets {
         state.retained.remove(collection);
         state.snapshots.take(collection);
         state.forget_states(collection);
-        state.unchecked_owned.retain(|id, _| !collection.holds(id));
+        state
+            .unchecked_controller_owned
+            .retain(|id, _| !collection.holds(id));
         state.uncompared.retain(|id| !collection.holds(id));
         state.baselines.forget(|id| collection.holds(id));
         // A collection that replaces this one would not find the stored entries again.
@@ -373,7 +375,7 @@ impl TargetState {
             retention_changed_at: 0,
             last_commit: None,
             snapshots: NextSnapshots::default(),
-            unchecked_owned: BTreeMap::new(),
+            unchecked_controller_owned: BTreeMap::new(),
             scanned_at: None,
             refused_by_write: false,
             is_draining: false,

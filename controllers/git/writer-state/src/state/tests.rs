@@ -1,9 +1,9 @@
 //! The state machine against a simulated remote and a manual clock.
 
 mod checkpoints;
+mod controller_owned;
 mod eviction;
 mod outcomes;
-mod owned;
 mod refused;
 mod refused_folder;
 mod saves;

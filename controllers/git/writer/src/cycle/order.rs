@@ -219,13 +219,13 @@ impl Cycle<'_> {
         self.git.inspection.retain_targets(is_configured);
         self.git.inspection.baselines.retain(is_configured);
         self.git.overrides.retain(is_configured);
-        let is_shared = |path: &model::FolderPath| {
+        let is_owned = |path: &model::FolderPath| {
             targets
                 .iter()
                 .any(|target| target.folder == *path && target.coordination.is_some())
         };
-        self.git.earlier_folders.keep(is_shared);
-        self.git.changed_objects.keep(is_shared);
+        self.git.earlier_folders.keep(is_owned);
+        self.git.changed_objects.keep(is_owned);
         self.git.folders.keep(|path| {
             targets.iter().any(|target| target.folder == *path)
                 || pending.iter().any(|write| write.target.folder == *path)

@@ -5,18 +5,18 @@
 //! watch delivers a newer one, and their author is the operator.
 //!
 //! The [`Log`] is in memory, sees every [`Entry`] and cannot fail. A [`Store`] is a copy of it, in a
-//! [`file`](mod@file) or [`shared`] by all replicas. [`Journal::flush`] sends the store the next numbered [`Update`],
+//! [`file`](mod@file) or [`external`], for all replicas. [`Journal::flush`] sends the store the next numbered [`Update`],
 //! and rewrites a store that does not have the previous one. `entry` encodes records and encrypts sensitive content;
 //! `frame` delimits them in a file. A [`Backup`] copies the files for the next leader.
 
 mod backup;
 mod edit_records;
 mod entry;
+pub mod external;
 pub mod file;
 mod frame;
 mod log;
 pub mod redis;
-pub mod shared;
 #[cfg(test)]
 mod tests;
 
@@ -30,9 +30,9 @@ use writer_state::save::AcceptedSave;
 
 pub use backup::{Archive, Backup};
 pub use edit_records::EditRecords;
+pub use external::ExternalJournals;
 pub use file::FileStore;
 pub use log::{EncodedRecord, Log, RecordId, Summary, Update};
-pub use shared::SharedJournals;
 pub use sops::JournalKey;
 pub use writer_state::journal::*;
 
@@ -225,10 +225,10 @@ pub enum JournalError {
         path.display()
     )]
     Taken { path: PathBuf },
-    /// The shared store failed.
+    /// The external store failed.
     #[error(transparent)]
-    Store(#[from] shared::StoreError),
-    /// The shared journal belongs to the leader, which this process may no longer be.
+    Store(#[from] external::StoreError),
+    /// The external journal belongs to the leader, which this process may no longer be.
     #[error("cannot take over the shared journal: this process does not hold the Lease")]
     Fenced,
 }

@@ -86,6 +86,6 @@ pub(crate) fn snapshot(cluster: &Cluster, served: &Arc<ServedType>, capture: &Ca
 }
 
 fn read(live: &LiveObject, capture: &Capture) -> DesiredObject {
-    let object = capture.sanitize(live, FolderKind::Shared).unwrap();
+    let object = capture.sanitize(live, FolderKind::Owned).unwrap();
     object.with_ownership(&capture.ownership(live))
 }

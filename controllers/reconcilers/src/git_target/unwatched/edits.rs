@@ -20,12 +20,12 @@ const MAX_FIELDS: usize = 10;
 pub(super) struct Edits {
     /// What is older was there before the watch.
     since: Timestamp,
-    found: BTreeMap<ResourceId, Owned>,
+    found: BTreeMap<ResourceId, Written>,
 }
 
 /// What editors have written.
 #[derive(Default, PartialEq)]
-struct Owned {
+struct Written {
     fields: BTreeSet<String>,
     /// When their managers last wrote. A new time shows a second edit of the same field. A manager has one time for all
     /// of its fields, so it is left out if the manager also owns a trigger: a request for a run would look like an
@@ -52,7 +52,7 @@ impl Edits {
         managed_fields: &Value,
         capture: &Capture,
     ) -> Option<Vec<String>> {
-        let mut owned = Owned::default();
+        let mut written = Written::default();
         for entry in managed_fields.as_array().into_iter().flatten() {
             // `Author::Operator` stands for "no author known", so the field manager decides.
             let is_editor =
@@ -62,26 +62,26 @@ impl Edits {
                 .and_then(|time| time.parse::<Timestamp>().ok());
             if let Some(time) = time.filter(|time| is_editor && *time >= self.since) {
                 let (fields, has_trigger) = fields(&entry["fieldsV1"]);
-                owned
+                written
                     .times
                     .extend((!has_trigger && !fields.is_empty()).then_some(time));
-                owned.fields.extend(fields);
+                written.fields.extend(fields);
             }
         }
 
         let before = self.found.remove(id).unwrap_or_default();
         let is_new =
-            !owned.fields.is_subset(&before.fields) || !owned.times.is_subset(&before.times);
-        let names = Vec::from_iter(owned.fields.iter().take(MAX_FIELDS).cloned());
+            !written.fields.is_subset(&before.fields) || !written.times.is_subset(&before.times);
+        let names = Vec::from_iter(written.fields.iter().take(MAX_FIELDS).cloned());
         if !names.is_empty() {
-            self.found.insert(id.clone(), owned);
+            self.found.insert(id.clone(), written);
         }
         is_new.then_some(names)
     }
 }
 
 /// Returns the outermost names, which come from a schema and so hold no secret, and whether there is a trigger besides.
-fn fields(owned: &Value) -> (Vec<String>, bool) {
+fn fields(managed: &Value) -> (Vec<String>, bool) {
     let keys = |value: &Value| {
         Vec::from_iter(
             value
@@ -92,24 +92,24 @@ fn fields(owned: &Value) -> (Vec<String>, bool) {
                 .map(|(key, _)| key.clone()),
         )
     };
-    let (triggers, annotations): (Vec<_>, Vec<_>) = keys(&owned["f:metadata"]["f:annotations"])
+    let (triggers, annotations): (Vec<_>, Vec<_>) = keys(&managed["f:metadata"]["f:annotations"])
         .into_iter()
         .partition(|key| TRIGGERS.iter().any(|trigger| key.starts_with(trigger)));
 
     let mut names = Vec::new();
-    for key in keys(owned) {
+    for key in keys(managed) {
         match key.as_str() {
             // `operation` is how people ask an Argo CD Application for a sync.
             "f:status" | "f:operation" => {}
             "f:metadata" => {
                 names.extend((!annotations.is_empty()).then(|| ".metadata.annotations".to_owned()));
                 names.extend(
-                    (!keys(&owned[&key]["f:labels"]).is_empty())
+                    (!keys(&managed[&key]["f:labels"]).is_empty())
                         .then(|| ".metadata.labels".to_owned()),
                 );
             }
             "f:spec" => names.extend(
-                keys(&owned[&key])
+                keys(&managed[&key])
                     .iter()
                     .map(|inner| format!(".spec.{}", &inner[2..])),
             ),
@@ -118,8 +118,8 @@ fn fields(owned: &Value) -> (Vec<String>, bool) {
     }
     // kubectl's annotations are no trigger: `last-applied-configuration` changes with each real edit by `kubectl
     // apply`.
-    let has_trigger =
-        triggers.iter().any(|key| !key.starts_with("f:kubectl")) || !owned["f:operation"].is_null();
+    let has_trigger = triggers.iter().any(|key| !key.starts_with("f:kubectl"))
+        || !managed["f:operation"].is_null();
     (names, has_trigger)
 }
 

@@ -92,7 +92,7 @@ pub(super) fn fix(files: &mut Files, states: [&Value; 2]) -> Result<()> {
                 served: Arc::clone(&served),
                 value: value.as_object().cloned().unwrap_or_default(),
             };
-            policy.capture.sanitize(&live, FolderKind::Shared).unwrap()
+            policy.capture.sanitize(&live, FolderKind::Owned).unwrap()
         });
         let mut folder = Folder::new(FolderPath::root());
         let planner = Planner {

@@ -152,21 +152,21 @@ pub(crate) fn automated(at: &Location) -> Refusal {
     }
 }
 
-/// A shared file would need an override, which has an `obstacle`. If that is one of the build, such as image automation,
-/// its remedy is the right one: editing the shared file would change other deployments.
-pub(crate) fn not_overridden(shared: Refusal, obstacle: Refusal) -> Refusal {
+/// A file with other readers would need an override, which has an `obstacle`. If that is one of the build, such as
+/// image automation, its remedy is the right one: editing the file would change other deployments.
+pub(crate) fn not_overridden(closed: Refusal, obstacle: Refusal) -> Refusal {
     if obstacle.issue != Some(IssueKind::KustomizeRenderRefused) {
-        return shared;
+        return closed;
     }
     Refusal {
-        message: format!("{}; {}", shared.message, obstacle.message),
-        remedy: format!("{}; or {}", obstacle.remedy, shared.remedy),
-        ..shared
+        message: format!("{}; {}", closed.message, obstacle.message),
+        remedy: format!("{}; or {}", obstacle.remedy, closed.remedy),
+        ..closed
     }
 }
 
 /// Several builds outside the folder would change with the edit.
-pub(crate) fn shared_file(kustomization: &RepoPath) -> Refusal {
+pub(crate) fn file_of_several_builds(kustomization: &RepoPath) -> Refusal {
     let mut refusal = fan_in(kustomization);
     refusal
         .remedy
@@ -201,7 +201,7 @@ pub(crate) fn unknown_readers(reason: &str) -> Refusal {
 }
 
 /// Another deployment would read a new encrypted file. `readers` says which.
-pub(crate) fn unshared_key(path: &RepoPath, readers: &str) -> Refusal {
+pub(crate) fn key_unknown_to_readers(path: &RepoPath, readers: &str) -> Refusal {
     Refusal {
         message: format!("{readers}, which would fail if it has no key for the encrypted {path}"),
         remedy: "encrypt it in Git for the keys of all of them, or give this deployment an overlay of its own".to_owned(),
@@ -210,7 +210,7 @@ pub(crate) fn unshared_key(path: &RepoPath, readers: &str) -> Refusal {
 }
 
 /// Encrypting the object would change a document that other deployments read in plain text.
-pub(crate) fn plain_in_shared_base(path: &RepoPath) -> Refusal {
+pub(crate) fn plain_in_base_of_others(path: &RepoPath) -> Refusal {
     Refusal {
         message: format!(
             "{path} has it in plain text for other deployments too, which could lose it or fail if it moved to an encrypted file"

@@ -300,7 +300,7 @@ pub(crate) fn mixed_file(id: &ResourceId, document: &Document) -> Refusal {
 }
 
 /// The file has several encrypted documents under one MAC, so the remaining ones could no longer be decrypted.
-pub(crate) fn shared_encrypted_file(id: &ResourceId, document: &Document) -> Refusal {
+pub(crate) fn encrypted_file_of_several_documents(id: &ResourceId, document: &Document) -> Refusal {
     Refusal {
         message: format!(
             "the document of {id} is encrypted together with others, which sops could not decrypt without it"

@@ -21,7 +21,7 @@ const MAX_FIELDS: usize = 10;
 pub(in crate::plan) struct Comparison<'a> {
     differences: &'a mut Differences,
     object: &'a Edit,
-    is_shared: bool,
+    has_sharing: bool,
     /// Whether the keys of list items may be secret.
     pub(in crate::plan) is_secret: bool,
 }
@@ -35,7 +35,7 @@ impl Differences {
         Comparison {
             differences: self,
             object,
-            is_shared: policy.sharing.is_some(),
+            has_sharing: policy.sharing.is_some(),
             is_secret: object.is_sensitive(),
         }
     }
@@ -118,7 +118,7 @@ impl Comparison<'_> {
         if values.is_empty() {
             return;
         }
-        if self.is_shared {
+        if self.has_sharing {
             for field in self.masked_edits(literal, masked) {
                 self.omit(field, refusal());
             }

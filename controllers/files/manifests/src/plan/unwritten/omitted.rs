@@ -89,10 +89,10 @@ fn left_out(
         return Ok(());
     };
     let (id, live) = (object.id(), without_filled(object));
-    let is_shared = folder.policy.sharing.is_some();
+    let has_sharing = folder.policy.sharing.is_some();
     // Only an applier's marks tell the output of a template from an object with a similar name.
     let may_be_new = matches!(why, Omission::UnknownOrigin { .. })
-        || (is_shared && matches!(why, Omission::TokenInName(_)));
+        || (has_sharing && matches!(why, Omission::TokenInName(_)));
     // Decryption removes the keys in which sops keeps its metadata.
     let edited = edited_fields(object).filter(|it| !it.to_string().starts_with(".data.sops_"));
     let edited: Vec<FieldPath> = edited.cloned().collect();
@@ -107,7 +107,7 @@ fn left_out(
         differences
             .omitted
             .insert(id.clone(), refuse::left_out(id, code, path, why));
-    } else if !is_shared {
+    } else if !has_sharing {
         let git = folder
             .value(id)?
             .unwrap_or_else(|| match tree.files.get(path) {

@@ -73,5 +73,5 @@ fn a_shared_file_is_written_once_the_target_allows_it() {
     );
     repo.policy.kustomize.edit_shared_files = true;
     let outcome = repo.apply(&[repo.upsert(&config("a", "z"))]);
-    assert_eq!((outcome.edits.len(), outcome.shared_builds.len()), (1, 2));
+    assert_eq!((outcome.edits.len(), outcome.affected_builds.len()), (1, 2));
 }

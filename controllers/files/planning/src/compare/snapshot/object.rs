@@ -294,10 +294,10 @@ impl Comparison<'_> {
             Leftover::new(id, field.to_string()).kept_by(owners.other_owner(field))
         };
         self.findings.leftovers.extend(left.iter().map(entry));
-        let unowned = |field: &FieldPath| Leftover::new(id, field.to_string());
+        let without_manager = |field: &FieldPath| Leftover::new(id, field.to_string());
         self.findings
             .refused_fields
-            .extend(refused.iter().map(unowned));
+            .extend(refused.iter().map(without_manager));
         Ok(())
     }
 }

@@ -33,7 +33,7 @@ impl Comparison<'_> {
         };
 
         // A count without a manager is an autoscaler's, except for zero, which stops that.
-        let is_stopped = object.has_unowned_replicas()
+        let is_stopped = object.has_unmanaged_replicas()
             && is_paused(object, &replicas(), marks)
             && replicas()
                 .get(&object.value().into())

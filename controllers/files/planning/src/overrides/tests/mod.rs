@@ -161,7 +161,7 @@ impl Repository {
             };
             self.policy
                 .capture
-                .sanitize(&live, FolderKind::Shared)
+                .sanitize(&live, FolderKind::Owned)
                 .unwrap()
         });
 

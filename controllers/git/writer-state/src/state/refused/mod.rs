@@ -348,7 +348,7 @@ impl BranchState {
         }
     }
 
-    fn screen_snapshot(&mut self, snapshot: &mut Snapshot, is_shared: bool) {
+    fn screen_snapshot(&mut self, snapshot: &mut Snapshot, is_owned: bool) {
         let live = BTreeMap::from_iter(snapshot.objects.iter().map(|it| (it.id(), it)));
         let (mut left_out, mut outdated) = (Objects::new(), Vec::new());
         let is_listed =
@@ -359,7 +359,7 @@ impl BranchState {
                 continue;
             }
             if held.stage == Stage::Restored
-                && is_shared
+                && is_owned
                 && !held.entry.fields.is_empty()
                 && let Some(target) = self.targets.get_mut(&snapshot.target)
             {
@@ -372,7 +372,7 @@ impl BranchState {
                 );
             }
             // An applier may have reverted the edits. Elsewhere, another state is an edit that no watch saw.
-            let is_same = held.has_state(live) || (is_shared && !held.edits.is_empty());
+            let is_same = held.has_state(live) || (is_owned && !held.edits.is_empty());
             if is_same && matches!(held.stage, Stage::Aside | Stage::Due) {
                 left_out.insert(id.clone());
             } else {

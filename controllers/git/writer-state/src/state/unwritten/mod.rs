@@ -151,7 +151,7 @@ impl TargetState {
 
     /// Returns the objects whose entries end with their documents.
     pub(super) fn kept_documents(&self) -> impl Iterator<Item = &ResourceId> {
-        let owned = self
+        let controller_owned = self
             .record
             .of_reason(UnwrittenKind::State, RefusalCode::ControllerOwned);
         // A comparison ends the deletions of a folder that people own.
@@ -159,7 +159,7 @@ impl TargetState {
             .record
             .of_kind(UnwrittenKind::Deletion)
             .filter(|_| !self.is_compared());
-        let entries = deletions.chain(owned);
+        let entries = deletions.chain(controller_owned);
         entries
             .filter(|it| ends_with_document(it))
             .filter_map(|entry| entry.refusal.object.as_ref())

@@ -107,7 +107,7 @@ impl Cycle<'_> {
             }
             if self.git.folders.known(target.index_key()).reads_any(&files) {
                 changes.clusters.insert(target.cluster.clone());
-                changes.is_shared |= target.coordination.is_some();
+                changes.is_owned |= target.coordination.is_some();
             }
         }
         let files = BTreeSet::from_iter(files);

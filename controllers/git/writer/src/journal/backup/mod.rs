@@ -22,10 +22,10 @@ const LOSS_REPORT_TIME: Duration = Duration::from_secs(600);
 
 /// The records of every journal. Clones share them.
 #[derive(Clone, Default)]
-pub struct Backup(Arc<Shared>);
+pub struct Backup(Arc<Inner>);
 
 #[derive(Default)]
-struct Shared {
+struct Inner {
     state: Mutex<State>,
     loaded: Condvar,
     changed: Notify,

@@ -1,4 +1,4 @@
-//! Redis as the store of the shared journals: one hash per branch, changed by one script.
+//! Redis as the store of the external journals: one hash per branch, changed by one script.
 
 #[cfg(test)]
 mod tests;
@@ -10,7 +10,7 @@ use model::Uid;
 use redis::{Cmd, FromRedisValue};
 use redis_client::{Pool, RedisSettings};
 
-use super::shared::{Records, SharedStore, SharedUpdate, StoreError};
+use super::external::{ExternalStore, ExternalUpdate, Records, StoreError};
 
 /// The field with the token, which names the writer and its last update.
 const WRITER: &str = "writer";
@@ -66,7 +66,7 @@ impl RedisStore {
     }
 }
 
-impl SharedStore for RedisStore {
+impl ExternalStore for RedisStore {
     fn writer(&self, branch: &Uid) -> Result<String, StoreError> {
         let writer: Option<String> =
             self.query(redis::cmd("HGET").arg(self.key(branch)).arg(WRITER))?;
@@ -83,7 +83,7 @@ impl SharedStore for RedisStore {
             .collect())
     }
 
-    fn update(&self, branch: &Uid, update: &SharedUpdate) -> Result<bool, StoreError> {
+    fn update(&self, branch: &Uid, update: &ExternalUpdate) -> Result<bool, StoreError> {
         let mut command = redis::cmd("EVAL");
         command.arg(UPDATE).arg(1).arg(self.key(branch));
         command.arg(&update.expected).arg(&update.writer);

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::cycle::Fence;
 use crate::journal::{
-    DeliveryNumber, Entry, Journal, JournalError, JournalKey, Owner, Recovered, Sent, Settled,
-    Settlement, SharedJournals,
+    DeliveryNumber, Entry, ExternalJournals, Journal, JournalError, JournalKey, Owner, Recovered,
+    Sent, Settled, Settlement,
 };
 use model::{
     Author, BranchName, Change, Collection, CommitId, Delivery, Identity, LiveObject, Namespace,
@@ -30,7 +30,7 @@ impl Fence for Lease {
 /// A process that has just acquired the Lease and read its journal.
 struct Leader {
     lease: Arc<Lease>,
-    journals: SharedJournals,
+    journals: ExternalJournals,
     journal: Journal,
     recovered: Recovered,
 }
@@ -52,7 +52,7 @@ impl Leader {
             ca: Some(redis.authority().into()),
         });
         let lease = Arc::new(Lease(AtomicBool::new(true)));
-        let journals = SharedJournals {
+        let journals = ExternalJournals {
             store: Arc::new(store.unwrap()),
             fence: lease.clone(),
             recovery_timeout: Duration::ZERO,

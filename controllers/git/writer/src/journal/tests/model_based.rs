@@ -9,7 +9,7 @@ use proptest::test_runner::RngSeed;
 
 use super::*;
 use crate::cycle::Fence;
-use crate::journal::shared::{Records, SharedStore, SharedUpdate, StoreError};
+use crate::journal::external::{ExternalStore, ExternalUpdate, Records, StoreError};
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -85,7 +85,7 @@ impl Fence for Memory {
     }
 }
 
-impl SharedStore for Memory {
+impl ExternalStore for Memory {
     fn writer(&self, _: &Uid) -> Result<String, StoreError> {
         Ok(self.content().0.clone())
     }
@@ -94,7 +94,7 @@ impl SharedStore for Memory {
         Ok(self.content().1.clone())
     }
 
-    fn update(&self, _: &Uid, update: &SharedUpdate) -> Result<bool, StoreError> {
+    fn update(&self, _: &Uid, update: &ExternalUpdate) -> Result<bool, StoreError> {
         let (token, records) = &mut *self.content();
         if *token != update.expected {
             return Ok(false);
@@ -115,7 +115,7 @@ impl Backend for Memory {
     type Snapshot = (String, Records);
 
     fn open(&self) -> Box<dyn Store> {
-        let journals = SharedJournals {
+        let journals = ExternalJournals {
             store: Arc::new(self.clone()),
             fence: Arc::new(self.clone()),
             recovery_timeout: Duration::ZERO,

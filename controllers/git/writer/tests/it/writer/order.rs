@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, mpsc};
 use model::{FolderPath, Now, Sensitivity};
 use status_store::JournalState;
 use testkit::{GitServer, Workbench};
-use writer::journal::shared::StoreError;
+use writer::journal::external::StoreError;
 use writer::journal::{
     DeliveryNumber, EncodedRecord, Entry, FileStore, Journal, JournalError, RecordId, Store, Update,
 };

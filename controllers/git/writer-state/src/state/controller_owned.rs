@@ -1,6 +1,6 @@
 //! Documents that are no longer updated, because a controller owns their objects.
 //!
-//! The watches know which objects are owned, and a scan of the folder finds out which of those have a document.
+//! The watches know which objects those are, and a scan of the folder finds out which of them have a document.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use super::unwritten::entries;
 use crate::cycle::FolderScan;
 use crate::effect::{Effect, Occurrence};
 
-fn is_owned(entry: &Unwritten) -> bool {
+fn is_controller_owned(entry: &Unwritten) -> bool {
     entry.refusal.code == RefusalCode::ControllerOwned
 }
 
@@ -47,22 +47,24 @@ impl BranchState {
             }
             Adoption::Listed(objects) => {
                 let is_released = |id: &ResourceId| collection.holds(id) && !objects.contains(id);
-                target.unchecked_owned.retain(|id, _| !is_released(id));
+                target
+                    .unchecked_controller_owned
+                    .retain(|id, _| !is_released(id));
                 target.record.resolve_all(|it| {
-                    is_owned(it) && it.refusal.object.as_ref().is_some_and(is_released)
+                    is_controller_owned(it) && it.refusal.object.as_ref().is_some_and(is_released)
                 });
                 objects
             }
             Adoption::Adopted(id) => [id].into(),
             Adoption::Released(id) => {
-                target.unchecked_owned.remove(&id);
-                target.record.resolve(&id, is_owned);
+                target.unchecked_controller_owned.remove(&id);
+                target.record.resolve(&id, is_controller_owned);
                 return target.compare(&id);
             }
         };
         for id in objects {
-            if !target.record.has(&id, is_owned) {
-                target.unchecked_owned.entry(id).or_default();
+            if !target.record.has(&id, is_controller_owned) {
+                target.unchecked_controller_owned.entry(id).or_default();
                 self.ls_remote_wanted = true;
             }
         }
@@ -73,10 +75,13 @@ impl BranchState {
         let mut queries: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (key, target) in self.targets.all_mut() {
             target
-                .unchecked_owned
+                .unchecked_controller_owned
                 .values_mut()
                 .for_each(|asked| *asked = true);
-            for id in target.kept_documents().chain(target.unchecked_owned.keys()) {
+            for id in target
+                .kept_documents()
+                .chain(target.unchecked_controller_owned.keys())
+            {
                 queries.entry(key.clone()).or_default().push(id.clone());
             }
         }
@@ -100,7 +105,9 @@ impl BranchState {
 
         let is_answered =
             |id: &ResourceId, asked: &mut bool| *asked && !(is_writing && missing.contains(id));
-        let answered = target.unchecked_owned.extract_if(.., is_answered);
+        let answered = target
+            .unchecked_controller_owned
+            .extract_if(.., is_answered);
         let objects = answered.map(|(id, _)| id);
         let objects: BTreeSet<_> = objects.filter(|id| !missing.contains(id)).collect();
         if !objects.is_empty() {

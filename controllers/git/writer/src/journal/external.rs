@@ -26,7 +26,7 @@ pub struct StoreError(pub String);
 
 /// An atomic change of one journal.
 #[derive(Debug, Default)]
-pub struct SharedUpdate {
+pub struct ExternalUpdate {
     /// The token that the journal must have; empty if it must not exist.
     pub expected: String,
     /// The token that it has afterwards.
@@ -40,7 +40,7 @@ pub struct SharedUpdate {
 }
 
 /// Stores one journal per `GitBranch` UID. Calls block, for a limited time.
-pub trait SharedStore: Send + Sync + 'static {
+pub trait ExternalStore: Send + Sync + 'static {
     /// Returns the token of the journal's writer; empty if there is no journal.
     ///
     /// # Errors
@@ -57,7 +57,7 @@ pub trait SharedStore: Send + Sync + 'static {
     ///
     /// # Errors
     /// Fails if the store does not confirm; the update may have been applied.
-    fn update(&self, branch: &Uid, update: &SharedUpdate) -> Result<bool, StoreError>;
+    fn update(&self, branch: &Uid, update: &ExternalUpdate) -> Result<bool, StoreError>;
 
     /// Deletes the journal.
     ///
@@ -68,16 +68,16 @@ pub trait SharedStore: Send + Sync + 'static {
 
 /// The journals of all branches.
 #[derive(Clone)]
-pub struct SharedJournals {
+pub struct ExternalJournals {
     /// Where they are kept.
-    pub store: Arc<dyn SharedStore>,
+    pub store: Arc<dyn ExternalStore>,
     /// Tells whether this process holds the Lease.
     pub fence: Arc<dyn Fence>,
     /// How long a new writer tries to read its journal before it goes on without the previous writer's records.
     pub recovery_timeout: Duration,
 }
 
-impl SharedJournals {
+impl ExternalJournals {
     /// Returns the store of a branch, without any I/O.
     pub fn open(&self, branch: &Uid) -> Box<dyn Store> {
         Box::new(BranchStore {
@@ -101,9 +101,9 @@ impl SharedJournals {
     }
 }
 
-/// The journal of one branch in a [`SharedStore`].
+/// The journal of one branch in a [`ExternalStore`].
 struct BranchStore {
-    journals: SharedJournals,
+    journals: ExternalJournals,
     branch: Uid,
     writer: u128,
 }
@@ -113,9 +113,9 @@ impl BranchStore {
         format!("{:032x}-{number}", self.writer)
     }
 
-    fn translate(&self, update: &Update) -> SharedUpdate {
+    fn translate(&self, update: &Update) -> ExternalUpdate {
         let added = update.added.iter();
-        SharedUpdate {
+        ExternalUpdate {
             expected: self.token(update.number - 1),
             writer: self.token(update.number),
             replace: false,
@@ -127,8 +127,8 @@ impl BranchStore {
     }
 
     /// Applies the update whatever the token is, provided that this process holds the Lease.
-    fn take_over(&self, mut update: SharedUpdate) -> Result<(), JournalError> {
-        let SharedJournals { store, fence, .. } = &self.journals;
+    fn take_over(&self, mut update: ExternalUpdate) -> Result<(), JournalError> {
+        let ExternalJournals { store, fence, .. } = &self.journals;
         loop {
             update.expected = store.writer(&self.branch)?;
             if !fence.allows_push() {
@@ -142,9 +142,9 @@ impl BranchStore {
 
     /// Shuts the previous writer out before reading, so that it acknowledges nothing that is not read.
     fn read(&self) -> Result<Records, JournalError> {
-        let update = SharedUpdate {
+        let update = ExternalUpdate {
             writer: self.token(0),
-            ..SharedUpdate::default()
+            ..ExternalUpdate::default()
         };
         match self.take_over(update) {
             Ok(()) | Err(JournalError::Fenced) => Ok(self.journals.store.records(&self.branch)?),
@@ -170,7 +170,7 @@ impl Store for BranchStore {
     }
 
     fn rewrite(&mut self, update: &Update) -> Result<(), JournalError> {
-        self.take_over(SharedUpdate {
+        self.take_over(ExternalUpdate {
             replace: true,
             ..self.translate(update)
         })

@@ -9,8 +9,8 @@ use super::classify::Classified;
 use super::memory::KnownObjects;
 
 #[derive(Debug, Default)]
-pub(super) struct Owned {
-    /// The objects that were reported as owned.
+pub(super) struct ControllerOwned {
+    /// The objects that were reported as controller-owned.
     objects: BTreeSet<ResourceId>,
     adoption: Option<Adoption>,
     malformed: BTreeMap<ResourceId, String>,
@@ -18,7 +18,7 @@ pub(super) struct Owned {
     has_malformed_news: bool,
 }
 
-impl Owned {
+impl ControllerOwned {
     pub(super) fn listed(
         &mut self,
         objects: BTreeSet<ResourceId>,
@@ -39,7 +39,7 @@ impl Owned {
         is_deleted: bool,
         mirrored: &KnownObjects,
     ) {
-        let (id, is_owned) = match object {
+        let (id, is_controller_owned) = match object {
             Classified::Wanted(object) => (object.id(), false),
             Classified::Terminating { id, .. } => (id, false),
             Classified::LeftOut {
@@ -56,7 +56,7 @@ impl Owned {
             } if !is_deleted => self.malformed.insert(id.clone(), problem.clone()).is_none(),
             _ => self.malformed.remove(id).is_some(),
         };
-        if is_owned {
+        if is_controller_owned {
             if !is_deleted && mirrored.contains(id) && self.objects.insert(id.clone()) {
                 self.adoption = Some(Adoption::Adopted(id.clone()));
             }
