@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, anyhow};
 use model::{RepositoryUrl, Scheme, Secret};
 
+use super::configuration::{Configuration, Reference};
 use super::credential::TOKEN_USER;
-use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use super::{Arguments, objects, remote};
 use crate::Problem;
@@ -82,11 +82,11 @@ pub(super) fn ca_certificates(arguments: &Arguments) -> Result<Option<String>, P
 pub(super) fn choose_url(
     cluster: &Cluster,
     arguments: &Arguments,
-    mirror: &mut Mirror,
+    configuration: &mut Configuration,
     login: &mut Login,
     script: &mut Script,
 ) -> Result<(), Problem> {
-    let is_ssh = mirror.url.scheme() == Scheme::Ssh;
+    let is_ssh = configuration.url.scheme() == Scheme::Ssh;
     if arguments.ssh && !is_ssh {
         return Err("--ssh needs an SSH URL; pass one with --url"
             .to_owned()
@@ -100,23 +100,24 @@ pub(super) fn choose_url(
             cluster,
             "Secret",
             &Reference {
-                namespace: mirror.branch_namespace.clone(),
+                namespace: configuration.branch_namespace.clone(),
                 name,
             },
         )
     };
-    if secret(mirror.git_secret())?
+    if secret(configuration.git_secret())?
         .is_some_and(|secret| SSH_KEYS.iter().any(|key| !secret["data"][key].is_null()))
     {
         return Ok(());
     }
 
-    let forms = remote::https_forms(&mirror.url);
+    let forms = remote::https_forms(&configuration.url);
     let first = forms
         .first()
         .ok_or_else(|| "pass an https:// URL with --url, or --ssh for a deploy key".to_owned())?;
-    let has_credential = arguments.secret.is_some() || secret(mirror.token_secret())?.is_some();
-    mirror.url = match has_credential {
+    let has_credential =
+        arguments.secret.is_some() || secret(configuration.token_secret())?.is_some();
+    configuration.url = match has_credential {
         true => first.clone(),
         false => reachable(
             arguments,
@@ -126,7 +127,7 @@ pub(super) fn choose_url(
     };
     script.note(&format!(
         "The operator uses {}; --url names another, and --ssh creates a deploy key.",
-        mirror.url
+        configuration.url
     ));
     Ok(())
 }

@@ -6,11 +6,11 @@ use model::Scheme;
 use serde_json::{Value, json};
 
 use super::access::{self, Denial, Login};
+use super::configuration::{Configuration, Reference};
 use super::credential::{self, Credential};
 use super::deploy_key::DeployKey;
 use super::grants::{Grant, List};
 use super::installation::{Installation, referenced};
-use super::mirror::{Mirror, Reference};
 use super::protection::{self, Protection, Token};
 use super::script::Script;
 use super::setup::Setup;
@@ -27,7 +27,7 @@ const REQUESTED_AT: &str = "reconcile.configbutler.ai/requestedAt";
 pub(super) struct Run<'a> {
     pub(super) arguments: &'a Arguments,
     pub(super) cluster: &'a Cluster,
-    pub(super) mirror: &'a Mirror,
+    pub(super) configuration: &'a Configuration,
     pub(super) setup: &'a Setup,
     pub(super) existing: Option<&'a Installation>,
     /// Whether it has changed anything, for the report of a failure.
@@ -74,8 +74,8 @@ impl Run<'_> {
         };
         let after = existing.after(changes, &self.missing_objects());
         let (unmet, target) = (
-            unmet::flags(self.arguments, self.mirror, &after),
-            self.mirror.reference(),
+            unmet::flags(self.arguments, self.configuration, &after),
+            self.configuration.reference(),
         );
         if unmet.is_empty() {
             return Ok(());
@@ -109,13 +109,15 @@ impl Run<'_> {
     /// Gets the credentials that are missing or to be replaced, and tries them.
     fn secrets(&self, login: &mut Login) -> Result<Secrets, Problem> {
         let Self {
-            arguments, mirror, ..
+            arguments,
+            configuration,
+            ..
         } = self;
         let (mut secrets, ca) = (Secrets::default(), access::ca_certificates(arguments)?);
         let token_secret = Credential {
             secret: Reference {
-                namespace: mirror.branch_namespace.clone(),
-                name: mirror.token_secret(),
+                namespace: configuration.branch_namespace.clone(),
+                name: configuration.token_secret(),
             },
             login: credential::Login::Token { rights: "" },
         };
@@ -129,7 +131,7 @@ impl Run<'_> {
         }) {
             return Err(format!(
                 "nothing was changed: --secret: there is no Secret {}/{name}",
-                mirror.branch_namespace
+                configuration.branch_namespace
             )
             .into());
         }
@@ -154,7 +156,10 @@ impl Run<'_> {
 
         let mut entries = Value::Null;
         if !tokens.is_empty() || arguments.replace_token {
-            let token = login.token(&mirror.url, access::rights(arguments, &mirror.url))?;
+            let token = login.token(
+                &configuration.url,
+                access::rights(arguments, &configuration.url),
+            )?;
             let stored_ca = stored
                 .as_ref()
                 .and_then(Token::stored)
@@ -190,7 +195,7 @@ impl Run<'_> {
 
     /// A wrong file would replace the CA that works. The handshake comes before any login, so no token is needed.
     fn try_ca(&self, ca: &str) -> Result<(), Problem> {
-        let (url, no_token) = (&self.mirror.url, "none".to_owned().into());
+        let (url, no_token) = (&self.configuration.url, "none".to_owned().into());
         match access::try_git(self.arguments, url, &no_token, Some(ca))? {
             Some(Denial::Certificate) => {
                 Err(anyhow!("nothing was changed: --ca-file does not have the CA of {url}").into())
@@ -205,7 +210,7 @@ impl Run<'_> {
     }
 
     fn try_token(&self, token: &model::Secret<String>, ca: Option<&str>) -> Result<(), Problem> {
-        let url = &self.mirror.url;
+        let url = &self.configuration.url;
         if url.scheme() == Scheme::Ssh {
             return Ok(());
         }
@@ -235,8 +240,8 @@ impl Run<'_> {
     }
 
     fn check_protection(&self, login: &Token) -> Result<(), Problem> {
-        let Mirror { url, branch, .. } = self.mirror;
-        if self.mirror.pull_requests.is_some()
+        let Configuration { url, branch, .. } = self.configuration;
+        if self.configuration.pull_requests.is_some()
             || self.arguments.trial
             || !access::may_send_token(url)
         {
@@ -260,11 +265,11 @@ impl Run<'_> {
         if !self.arguments.ssh {
             return Err("nothing was changed: an SSH URL needs a key; pass --ssh to create one, --secret for an existing one, or an https:// URL with --url".to_owned().into());
         }
-        let key = DeployKey::new(&self.mirror.url)?;
+        let key = DeployKey::new(&self.configuration.url)?;
         if !key.unverified.is_empty() {
             complain(&format!(
                 "Compare these keys with those that {} publishes:\n  {}",
-                self.mirror.url.host(),
+                self.configuration.url.host(),
                 key.unverified.join("\n  ")
             ));
             if !prompt::confirm("Do they match? [y/N] ") {
@@ -277,7 +282,7 @@ impl Run<'_> {
     }
 
     fn changes(&self, upgrades: bool) -> Vec<Change> {
-        let of = |existing| update::changes(self.arguments, upgrades, self.mirror, existing);
+        let of = |existing| update::changes(self.arguments, upgrades, self.configuration, existing);
         self.existing.map(of).unwrap_or_default()
     }
 
@@ -360,7 +365,7 @@ impl Run<'_> {
             complain("A new target would get further settings or kinds; --upgrade shows them.");
         }
 
-        let at = self.mirror.reference();
+        let at = self.configuration.reference();
         if target.spec.suspend != Some(true) {
             self.list_coverage();
             self.report_keep_live()?;
@@ -396,7 +401,7 @@ impl Run<'_> {
         if let Some(key) = &secrets.public_key {
             complain(&format!(
                 "Give this public key write access to {} now. It is shown only once.\n  {key}",
-                self.mirror.url.id()
+                self.configuration.url.id()
             ));
         }
 
@@ -443,7 +448,10 @@ impl Run<'_> {
         if suspends {
             self.wait_until_pushed()?;
             self.patch_target(json!({"suspend": true}))?;
-            self.note(&format!("GitTarget {} suspended", self.mirror.reference()));
+            self.note(&format!(
+                "GitTarget {} suspended",
+                self.configuration.reference()
+            ));
         }
         of_target
             .into_iter()
@@ -465,7 +473,7 @@ impl Run<'_> {
     }
 
     fn missing_objects(&self) -> Vec<Value> {
-        let mut objects = self.mirror.objects(self.setup.owner.as_ref());
+        let mut objects = self.configuration.objects(self.setup.owner.as_ref());
         if let Some(existing) = self.existing {
             objects.retain(|object| match objects::text(&object["kind"]) {
                 "GitProvider" => existing.provider.is_none(),
@@ -511,7 +519,7 @@ impl Run<'_> {
 
     fn missing_roots(&self, existing: &GitTarget) -> Option<String> {
         let known = &existing.spec.appliers.as_ref()?.roots;
-        let wanted = self.mirror.target.spec["appliers"]["roots"].as_array()?;
+        let wanted = self.configuration.target.spec["appliers"]["roots"].as_array()?;
 
         let mut missing = Vec::from_iter(wanted.iter().filter_map(Value::as_str));
         missing.retain(|root| {
@@ -546,12 +554,12 @@ impl Run<'_> {
         target: &GitTarget,
         was_running: bool,
     ) -> anyhow::Result<Verdict> {
-        let at = self.mirror.reference();
+        let at = self.configuration.reference();
         let (summary, differences) = preview::summary(self.cluster, &at)
             .map_err(|error| anyhow!("cannot read the preview: {error:#}"))?;
         self.list_coverage();
         complain(&summary);
-        if self.mirror.target.spec["appliers"].is_null() {
+        if self.configuration.target.spec["appliers"].is_null() {
             complain(
                 "While this target is suspended, no other one commits the edits of its folder.",
             );
@@ -592,7 +600,7 @@ impl Run<'_> {
         objects::merge(
             self.cluster,
             "GitTarget",
-            &self.mirror.reference(),
+            &self.configuration.reference(),
             &json!({"spec": spec}),
         )
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use model::Namespace;
 
-use super::mirror::{Reference, slug};
+use super::configuration::{Reference, slug};
 use crate::cluster::ClusterFlags;
 
 const AFTER_HELP: &str = "Above several builds, one target covers every application that Flux or Argo CD deploys from there.

@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::Namespace;
 use model::FolderPath;
 
-use super::mirror::slug;
+use super::configuration::slug;
 use crate::cluster::Cluster;
 
 /// The directories whose children are commonly named after clusters.

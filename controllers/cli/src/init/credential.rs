@@ -3,7 +3,7 @@
 use model::{RepositoryUrl, Scheme};
 use serde_json::{Value, json};
 
-use super::mirror::Reference;
+use super::configuration::Reference;
 use super::script::{Script, quote};
 
 /// The label that keeps these Secrets from being mirrored.

@@ -3,8 +3,8 @@
 use anyhow::anyhow;
 use serde_json::{Value, json};
 
+use super::configuration::Configuration;
 use super::installation::{Installation, referenced};
-use super::mirror::Mirror;
 use super::objects::{self, items};
 use super::{Arguments, unmet};
 use crate::cluster::Cluster;
@@ -15,10 +15,10 @@ const GRANTS: [&str; 2] = ["allowedGitTargets", "allowedApplierClaims"];
 pub(super) fn print(
     arguments: &Arguments,
     cluster: &Cluster,
-    mirror: &Mirror,
+    configuration: &Configuration,
     installation: Option<&Installation>,
 ) -> Result<Verdict, Problem> {
-    let target = mirror.reference();
+    let target = configuration.reference();
     let installation = installation.ok_or_else(|| {
         anyhow!("GitTarget {target} does not exist; run init --apply first, or pass --name")
     })?;
@@ -28,7 +28,7 @@ pub(super) fn print(
         );
     };
 
-    let unmet = unmet::flags(arguments, mirror, installation);
+    let unmet = unmet::flags(arguments, configuration, installation);
     if !unmet.is_empty() {
         let flags = Vec::from_iter(unmet.iter().map(|unmet| unmet.flag)).join(", ");
         return Err(format!("--export prints what runs, and {flags} does not fit GitTarget {target}; leave that out, or run init --apply with it first").into());

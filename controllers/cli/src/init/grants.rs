@@ -9,7 +9,7 @@ use policy::Consumer;
 use serde_json::{Value, json};
 use target_config::grants::{granted_appliers, granted_sources};
 
-use super::mirror::Reference;
+use super::configuration::Reference;
 use super::script::{Script, quote};
 
 /// A list of grants in a KubeProvider's spec.

@@ -4,7 +4,7 @@ use model::{RepositoryUrl, Scheme};
 use serde_json::Value;
 
 use super::Arguments;
-use super::mirror::{Mirror, Reference};
+use super::configuration::{Configuration, Reference};
 use super::objects::{self, text};
 use super::update::Change;
 use crate::Problem;
@@ -37,8 +37,11 @@ fn resolved(object: &Value, reference: &Value) -> Reference {
 }
 
 impl Installation {
-    pub(super) fn read(cluster: &Cluster, mirror: &Mirror) -> anyhow::Result<Option<Self>> {
-        let Some(target) = objects::get(cluster, "GitTarget", &mirror.reference())? else {
+    pub(super) fn read(
+        cluster: &Cluster,
+        configuration: &Configuration,
+    ) -> anyhow::Result<Option<Self>> {
+        let Some(target) = objects::get(cluster, "GitTarget", &configuration.reference())? else {
             return Ok(None);
         };
         let branch = objects::get(cluster, "GitBranch", &referenced(&target, "gitBranchRef"))?;
@@ -50,8 +53,8 @@ impl Installation {
             )?,
             None => None,
         };
-        let mut rules = objects::list(cluster, "WatchRule", mirror.namespace())?;
-        rules.retain(|rule| rule["spec"]["gitTargetRef"]["name"] == mirror.name.as_str());
+        let mut rules = objects::list(cluster, "WatchRule", configuration.namespace())?;
+        rules.retain(|rule| rule["spec"]["gitTargetRef"]["name"] == configuration.name.as_str());
         Ok(Some(Self {
             target,
             branch,
@@ -115,16 +118,16 @@ impl Installation {
         after
     }
 
-    /// Gives a mirror the names, the URL and the way to Git that no flag replaces.
+    /// Gives a configuration the names, the URL and the way to Git that no flag replaces.
     pub(super) fn lend_names(
         &self,
         arguments: &Arguments,
-        mirror: &mut Mirror,
+        configuration: &mut Configuration,
     ) -> Result<(), Problem> {
         let url = self.url();
         let has_other_url = url.as_ref().is_some_and(|url| match arguments.url {
-            Some(_) => mirror.url.id() != url.id(),
-            None => !mirror.url.reaches(&url.id()),
+            Some(_) => configuration.url.id() != url.id(),
+            None => !configuration.url.reaches(&url.id()),
         });
         if has_other_url && !arguments.apply {
             return Ok(());
@@ -134,34 +137,39 @@ impl Installation {
             .as_str()
             .filter(|_| arguments.cluster_name.is_none());
         if let Some(name) = stored_name {
-            (mirror.cluster_name, mirror.target.spec["clusterName"]) =
-                (Some(name.to_owned()), name.into());
+            (
+                configuration.cluster_name,
+                configuration.target.spec["clusterName"],
+            ) = (Some(name.to_owned()), name.into());
         }
         let branch = self.branch.as_ref().map(|branch| &branch["spec"]);
-        mirror.side_branch = branch
+        configuration.side_branch = branch
             .filter(|_| self.has_pull_requests())
             .map(|spec| text(&spec["branch"]).to_owned());
 
         let git_branch = referenced(&self.target, "gitBranchRef");
         if !arguments.apply {
             // The printed objects replace the existing ones, or else are new ones beside them.
-            if git_branch == mirror.git_branch() {
-                mirror.existing_branch = Some(git_branch);
+            if git_branch == configuration.git_branch() {
+                configuration.existing_branch = Some(git_branch);
             }
             return Ok(());
         }
         let has_other_url = has_other_url
             || (arguments.ssh && url.as_ref().is_some_and(|url| url.scheme() != Scheme::Ssh));
-        if let Some(field) = has_other_url.then_some("URL").or(self.conflict(mirror)) {
+        if let Some(field) = has_other_url
+            .then_some("URL")
+            .or(self.conflict(configuration))
+        {
             return Err(format!(
                 "nothing was changed: GitTarget {} exists with another {field}. To replace it, delete it first; for a second one, pass --name",
-                mirror.reference()
+                configuration.reference()
             ).into());
         }
 
         // The grants go to the providers that the target has.
-        mirror.kube_provider = referenced(&self.target, "kubeProviderRef");
-        if let Some((hub, stored)) = mirror.hub.as_mut().zip(self.hub()) {
+        configuration.kube_provider = referenced(&self.target, "kubeProviderRef");
+        if let Some((hub, stored)) = configuration.hub.as_mut().zip(self.hub()) {
             hub.provider = stored;
         }
 
@@ -170,12 +178,12 @@ impl Installation {
         };
         let spec = &provider["spec"];
         if let Some(url) = url {
-            mirror.url = url;
+            configuration.url = url;
         }
         if self.has_pull_requests() && !arguments.pull_request {
-            mirror.pull_requests = Some(spec["pullRequests"].clone());
+            configuration.pull_requests = Some(spec["pullRequests"].clone());
         }
-        mirror.secret = mirror
+        configuration.secret = configuration
             .secret
             .take()
             .or(spec["secretRef"]["name"].as_str().map(str::to_owned));
@@ -186,10 +194,10 @@ impl Installation {
             .map(|entry| &entry["objectSelector"]);
         if let Some(selector) = selectors
             .find(|selector| !selector.is_null())
-            .filter(|_| mirror.expressions.is_empty())
+            .filter(|_| configuration.expressions.is_empty())
         {
-            mirror.expressions = super::rules::expressions_of(selector);
-            if let Some(appliers) = mirror
+            configuration.expressions = super::rules::expressions_of(selector);
+            if let Some(appliers) = configuration
                 .target
                 .spec
                 .get_mut("appliers")
@@ -199,14 +207,14 @@ impl Installation {
                 appliers.remove("watch");
             }
         }
-        mirror.branch_namespace = objects::reference(provider).namespace;
-        mirror.existing_branch = Some(git_branch);
+        configuration.branch_namespace = objects::reference(provider).namespace;
+        configuration.existing_branch = Some(git_branch);
         Ok(())
     }
 
     /// Returns the setting in which the target writes to another place, or for other objects, and that cannot change.
-    fn conflict(&self, mirror: &Mirror) -> Option<&'static str> {
-        let (stored, wanted) = (&self.target["spec"], &mirror.target.spec);
+    fn conflict(&self, configuration: &Configuration) -> Option<&'static str> {
+        let (stored, wanted) = (&self.target["spec"], &configuration.target.spec);
         let applied_branch = self.applied_branch();
         [
             ("spec.path", stored["path"] != wanted["path"]),
@@ -216,7 +224,7 @@ impl Installation {
             ),
             (
                 "branch",
-                applied_branch.is_some_and(|branch| branch != mirror.branch),
+                applied_branch.is_some_and(|branch| branch != configuration.branch),
             ),
         ]
         .into_iter()

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::Arguments;
-use super::mirror::Mirror;
+use super::configuration::Configuration;
 use super::script::Script;
 use crate::Problem;
 
@@ -14,10 +14,10 @@ const TIMEOUT: &str = "1h";
 pub(super) fn choose(
     arguments: &Arguments,
     existing: Option<&Value>,
-    mirror: &mut Mirror,
+    configuration: &mut Configuration,
     script: &mut Script,
 ) -> Result<(), Problem> {
-    let spec = &mut mirror.target.spec;
+    let spec = &mut configuration.target.spec;
     let is_default = !spec["appliers"].is_null();
     let stored = existing.and_then(|target| target["spec"].get("keepLive"));
     if arguments.no_keep_live || !(arguments.keep_live || is_default || stored.is_some()) {
@@ -31,20 +31,24 @@ pub(super) fn choose(
         script.note("Flux or Argo CD can revert an edit until it has fetched the commit; --keep-live prevents that.");
         return Ok(());
     }
-    if spec["capture"] != "Edits" || mirror.applier_namespaces.is_empty() {
+    if spec["capture"] != "Edits" || configuration.applier_namespaces.is_empty() {
         return Err("--keep-live needs a folder that a Kustomization or an Application deploys, and the right to list them".to_owned().into());
     }
 
     // A management cluster does not send us its admission reviews.
-    let timeout = if mirror.hub.is_some() { "0s" } else { TIMEOUT };
+    let timeout = if configuration.hub.is_some() {
+        "0s"
+    } else {
+        TIMEOUT
+    };
     spec["keepLive"] = json!({"timeout": timeout});
     script.note("After a commit, Flux or Argo CD is asked to fetch it.");
-    if mirror.hub.is_none() {
+    if configuration.hub.is_none() {
         script.comment(&format!(
             "Until then a mutating webhook keeps the edited field in its writes, so an unreviewed value can outlast Git by {timeout}."
         ));
         script.comment("Whoever controls the operator could change other fields that way, also beside a protected branch.");
-        if mirror.pull_requests.is_some() {
+        if configuration.pull_requests.is_some() {
             script.note("With Argo CD, turn on ServerSideDiff=true. Otherwise an Application with an unmerged edit is OutOfSync, and each commit runs its hooks.");
         }
     }

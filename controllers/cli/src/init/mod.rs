@@ -1,7 +1,7 @@
 //! `init`: prints or creates the objects that mirror a cluster into a checkout, and changes them later.
 //!
 //! `remote` reads the checkout. `folder` derives the target of one folder, and `applications` that of all below it; both use `releases`.
-//! `mirror` and `rules` build the objects, and `setup` reads the cluster for the remaining steps. Those go into a `script`, or to `apply`,
+//! `configuration` and `rules` build the objects, and `setup` reads the cluster for the remaining steps. Those go into a `script`, or to `apply`,
 //! once `access` has tried the credential. For an existing `installation`, `update` turns the flags into patches,
 //! and `unmet` finds those that would have no effect.
 
@@ -13,6 +13,7 @@ mod arguments;
 mod cleanup;
 mod cluster_name;
 mod collisions;
+mod configuration;
 mod credential;
 mod deploy_key;
 mod export;
@@ -20,7 +21,6 @@ mod folder;
 mod grants;
 mod installation;
 mod keep_live;
-mod mirror;
 mod objects;
 mod opt_ins;
 mod other_roots;
@@ -47,10 +47,10 @@ use serde_json::Value;
 use sops::Recipient;
 
 pub(crate) use self::arguments::Arguments;
+use self::configuration::{Configuration, Reference, repository_name, slug};
 pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
 pub(crate) use self::folder::default_types;
 use self::installation::Installation;
-use self::mirror::{Mirror, Reference, repository_name, slug};
 use self::scene::{Derived, Scene};
 use self::schema::Schema;
 use self::script::Script;
@@ -62,20 +62,30 @@ use crate::{Problem, Verdict, complain, print};
 pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
     let blank = Script::new(kubectl_flags(&arguments.cluster));
     let mut script = blank.clone();
-    let (cluster, mut mirror) = derive(arguments, &mut script)?;
-    let installation = Installation::read(&cluster, &mirror)?;
+    let (cluster, mut configuration) = derive(arguments, &mut script)?;
+    let installation = Installation::read(&cluster, &configuration)?;
     if arguments.export {
-        return export::print(arguments, &cluster, &mirror, installation.as_ref());
+        return export::print(arguments, &cluster, &configuration, installation.as_ref());
     }
 
     if let Some(installation) = &installation {
-        installation.lend_names(arguments, &mut mirror)?;
+        installation.lend_names(arguments, &mut configuration)?;
     }
     let mut login = access::Login::default();
     if arguments.apply && installation.is_none() {
-        access::choose_url(&cluster, arguments, &mut mirror, &mut login, &mut script)?;
+        access::choose_url(
+            &cluster,
+            arguments,
+            &mut configuration,
+            &mut login,
+            &mut script,
+        )?;
     }
-    cluster.block_on(collisions::avoid(&cluster.client, &mut mirror, &mut script))?;
+    cluster.block_on(collisions::avoid(
+        &cluster.client,
+        &mut configuration,
+        &mut script,
+    ))?;
 
     let existing = installation.as_ref().filter(|_| arguments.apply);
     if existing.is_some() {
@@ -83,7 +93,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         script = blank.clone();
     }
     let (schema, stored) = (Schema::read(&cluster), existing.map(|it| &it.target));
-    let spec = &mut mirror.target.spec;
+    let spec = &mut configuration.target.spec;
     schema.remove_unknown(arguments, spec, &mut script)?;
     prune::choose(
         arguments,
@@ -106,15 +116,15 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         spec,
         &mut script,
     )?;
-    keep_live::choose(arguments, stored, &mut mirror, &mut script)?;
-    let setup = cluster.block_on(Setup::read(&cluster.client, &mirror, &mut script))?;
+    keep_live::choose(arguments, stored, &mut configuration, &mut script)?;
+    let setup = cluster.block_on(Setup::read(&cluster.client, &configuration, &mut script))?;
 
     if arguments.apply {
         complain(&(script.text() + "\n"));
         let run = apply::Run {
             arguments,
             cluster: &cluster,
-            mirror: &mirror,
+            configuration: &configuration,
             setup: &setup,
             existing,
             has_acted: false,
@@ -122,14 +132,14 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         return run.run(login, &blank);
     }
 
-    setup.print(&mirror, &mut script);
-    print(&documents(&mirror.objects(setup.owner.as_ref())))?;
+    setup.print(&configuration, &mut script);
+    print(&documents(&configuration.objects(setup.owner.as_ref())))?;
     complain(&script.text());
     Ok(Verdict::Fine)
 }
 
 /// Reads the checkout and the cluster, and returns what a first run would create.
-fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror), Problem> {
+fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Configuration), Problem> {
     let flags = &arguments.cluster;
     let expressions = rules::expressions(flags.selector.as_ref().map_or("", Selector::as_str))?;
     // Not parsed by clap, which would quote a private key that is given by mistake.
@@ -208,7 +218,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
         target.spec["clusterName"] = name.as_str().into();
     }
 
-    let mirror = Mirror {
+    let configuration = Configuration {
         name,
         prefix: repository_name(&url),
         url,
@@ -230,7 +240,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Mirror
         target,
         expressions,
     };
-    Ok((cluster, mirror))
+    Ok((cluster, configuration))
 }
 
 /// Returns the spec of the target that a later run is about.

@@ -4,7 +4,7 @@ use anyhow::anyhow;
 use kube::api::{GetParams, ListParams, Patch, PatchParams, PostParams, Request};
 use serde_json::Value;
 
-use super::mirror::Reference;
+use super::configuration::Reference;
 use crate::cluster::{Cluster, Rejection};
 
 pub(super) const FIELD_MANAGER: &str = "gitops-reverser-init";

@@ -1,6 +1,6 @@
 //! Summarizes what a suspended target would write.
 
-use super::mirror::Reference;
+use super::configuration::Reference;
 use crate::cluster::Cluster;
 use crate::views::{self, Preview};
 

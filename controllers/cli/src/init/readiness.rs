@@ -12,8 +12,8 @@ use model::Scheme;
 use serde_json::{Value, json};
 
 use super::apply::Run;
+use super::configuration::Reference;
 use super::installation::referenced;
-use super::mirror::Reference;
 use super::objects::{self, FIELD_MANAGER, items};
 use super::prune;
 use crate::complain;
@@ -117,10 +117,10 @@ impl Run<'_> {
 
         let mut message = format!(
             "GitTarget {} is not ready: {cause}",
-            self.mirror.reference()
+            self.configuration.reference()
         );
         if self.is_access_refused(target).unwrap_or(false)
-            && self.mirror.url.scheme() != Scheme::Ssh
+            && self.configuration.url.scheme() != Scheme::Ssh
         {
             message +=
                 "\nTo enter another token, pass --replace-token; for a private CA, pass --ca-file.";
@@ -131,7 +131,7 @@ impl Run<'_> {
     /// Waits until the next edit is held, and otherwise says what is missing.
     pub(super) fn report_keep_live(&self) -> anyhow::Result<()> {
         let started = Instant::now();
-        while !self.mirror.target.spec["keepLive"].is_null() {
+        while !self.configuration.target.spec["keepLive"].is_null() {
             let target = self.read_target()?;
             let condition = current_condition(&target, "KeepLiveReady");
             if condition.is_some_and(|condition| condition.status == "True") {
@@ -169,7 +169,7 @@ impl Run<'_> {
             || prune::FALLBACK.into(),
             |existing| existing.target["spec"]["prune"]["mode"].clone(),
         );
-        let is_wanted = self.mirror.target.spec["prune"]["mode"] == prune::CREATED;
+        let is_wanted = self.configuration.target.spec["prune"]["mode"] == prune::CREATED;
         (is_wanted && before != prune::CREATED).then_some(before)
     }
 
@@ -223,7 +223,7 @@ impl Run<'_> {
             .read_branch(target)?
             .is_some_and(|branch| branch["status"]["readOnly"] == true)
         {
-            let patience = if self.mirror.url.scheme() == Scheme::Ssh {
+            let patience = if self.configuration.url.scheme() == Scheme::Ssh {
                 self.arguments.timeout
             } else {
                 STALL_GRACE
@@ -240,7 +240,7 @@ impl Run<'_> {
     fn is_access_refused(&self, target: &GitTarget) -> anyhow::Result<bool> {
         let is_ready =
             current_condition(target, "GitBranchReady").is_none_or(|ready| ready.status == "True");
-        if is_ready || self.mirror.url.scheme() == Scheme::Ssh {
+        if is_ready || self.configuration.url.scheme() == Scheme::Ssh {
             return Ok(false);
         }
         let Some(branch) = self.read_branch(target)? else {
@@ -268,14 +268,16 @@ impl Run<'_> {
     fn read_branch(&self, target: &GitTarget) -> anyhow::Result<Option<Value>> {
         let named = &target.spec.git_branch_ref;
         let at = Reference {
-            namespace: named.namespace_or(self.mirror.namespace()).to_owned(),
+            namespace: named
+                .namespace_or(self.configuration.namespace())
+                .to_owned(),
             name: named.name.clone(),
         };
         objects::get(self.cluster, "GitBranch", &at)
     }
 
     fn read_stored_target(&self) -> anyhow::Result<Value> {
-        let at = self.mirror.reference();
+        let at = self.configuration.reference();
         objects::get(self.cluster, "GitTarget", &at)?
             .with_context(|| format!("cannot read GitTarget {at}"))
     }

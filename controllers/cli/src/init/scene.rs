@@ -13,8 +13,8 @@ use model::{FileTree, RepositoryUrl};
 use model::{Namespace, ResourceId, wildcard};
 
 use super::applications::{self, Choices, Survey};
+use super::configuration::{Hub, Reference};
 use super::folder::{self, Options, Target};
-use super::mirror::{Hub, Reference};
 use super::releases::Releases;
 use super::script::Script;
 use super::{Arguments, appliers, objects, setup};

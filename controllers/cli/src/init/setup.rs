@@ -10,9 +10,9 @@ use kube::{Api, Client, ResourceExt as _};
 use model::{FolderPath, RepositoryUrl, Scheme};
 use policy::Consumer;
 
+use super::configuration::{Configuration, Reference};
 use super::credential::{Credential, Login};
 use super::grants::{Grant, List, Standing};
-use super::mirror::{Mirror, Reference};
 use super::script::Script;
 use crate::Problem;
 
@@ -44,17 +44,17 @@ pub(super) fn lookup<T>(what: &str, result: kube::Result<T>) -> Result<Lookup<T>
 impl Setup {
     pub(super) async fn read(
         client: &Client,
-        mirror: &Mirror,
+        configuration: &Configuration,
         script: &mut Script,
     ) -> Result<Self, Problem> {
-        let consumer = consumer(client, mirror).await?;
+        let consumer = consumer(client, configuration).await?;
         let mut setup = Self {
             owner: None,
             credentials: Vec::new(),
             grants: Vec::new(),
         };
 
-        let owner = branch_owner(client, mirror).await?;
+        let owner = branch_owner(client, configuration).await?;
         if let Some(owner) = &owner
             && !target_config::grants::admits_target(owner, &consumer)
         {
@@ -65,32 +65,34 @@ impl Setup {
         setup.owner = owner
             .as_ref()
             .map(reference)
-            .filter(|owner| *owner != mirror.git_branch());
+            .filter(|owner| *owner != configuration.git_branch());
         match &setup.owner {
             Some(owner) => {
                 script.note(&format!(
                     "GitBranch {owner} writes this branch already, so the target uses it."
                 ));
-                if owner.namespace != mirror.branch_namespace {
+                if owner.namespace != configuration.branch_namespace {
                     script.comment(&format!(
                         "Whoever may edit namespace {} can read or change its credential.",
                         owner.namespace
                     ));
                 }
             }
-            None => setup.credentials = missing_credentials(client, mirror, script).await?,
+            None => setup.credentials = missing_credentials(client, configuration, script).await?,
         }
 
         if setup
             .owner
             .as_ref()
-            .map_or(mirror.branch_namespace.as_str(), |owner| &owner.namespace)
-            != mirror.namespace()
+            .map_or(configuration.branch_namespace.as_str(), |owner| {
+                &owner.namespace
+            })
+            != configuration.namespace()
         {
-            script.note(&format!("Whoever may create a GitTarget in namespace {} can then write any folder of the branch that no other target has.", mirror.namespace()));
+            script.note(&format!("Whoever may create a GitTarget in namespace {} can then write any folder of the branch that no other target has.", configuration.namespace()));
         }
 
-        for need in needs(mirror) {
+        for need in needs(configuration) {
             setup
                 .grants
                 .extend(provider_grant(client, need, &consumer).await?);
@@ -99,9 +101,9 @@ impl Setup {
     }
 
     /// Adds the commands up to the first commit.
-    pub(super) fn print(&self, mirror: &Mirror, script: &mut Script) {
+    pub(super) fn print(&self, configuration: &Configuration, script: &mut Script) {
         for credential in &self.credentials {
-            credential.print(&mirror.url, script);
+            credential.print(&configuration.url, script);
         }
         for grant in &self.grants {
             grant.print(script);
@@ -109,7 +111,7 @@ impl Setup {
 
         // These are comments, so that running the script skips no review.
         script.note("The target starts suspended. Once it is applied, wait for its preview, read that, and resume it:");
-        let (namespace, name) = (mirror.namespace(), mirror.name.as_str());
+        let (namespace, name) = (configuration.namespace(), configuration.name.as_str());
         let wait = [
             "wait",
             "gittarget",
@@ -131,13 +133,13 @@ impl Setup {
     }
 }
 
-async fn consumer(client: &Client, mirror: &Mirror) -> Result<Consumer, Problem> {
-    let namespace = mirror.namespace();
+async fn consumer(client: &Client, configuration: &Configuration) -> Result<Consumer, Problem> {
+    let namespace = configuration.namespace();
     let namespaces = Api::<Namespace>::all(client.clone());
     let labels = match lookup("the namespace", namespaces.get(namespace).await)? {
         Lookup::Found(found) => found.metadata.labels,
         Lookup::Forbidden => None,
-        Lookup::Missing if namespace == mirror.kube_provider.namespace => {
+        Lookup::Missing if namespace == configuration.kube_provider.namespace => {
             return Err(format!("the cluster has no namespace {namespace}; install the operator, or check --kube-provider and --context").into());
         }
         Lookup::Missing => {
@@ -149,8 +151,9 @@ async fn consumer(client: &Client, mirror: &Mirror) -> Result<Consumer, Problem>
     };
 
     Ok(Consumer {
-        namespace: mirror.target.namespace.clone(),
-        name: model::ObjectName::new(mirror.name.as_str()).map_err(|error| error.to_string())?,
+        namespace: configuration.target.namespace.clone(),
+        name: model::ObjectName::new(configuration.name.as_str())
+            .map_err(|error| error.to_string())?,
         namespace_labels: labels.unwrap_or_default(),
     })
 }
@@ -188,9 +191,12 @@ async fn branches_of(
 }
 
 /// Finds the oldest GitBranch for the written branch, since only one may write it.
-async fn branch_owner(client: &Client, mirror: &Mirror) -> Result<Option<GitBranch>, Problem> {
-    let mut branches = branches_of(client, &mirror.url, mirror.namespace()).await?;
-    branches.retain(|branch| branch.spec.branch == mirror.written_branch());
+async fn branch_owner(
+    client: &Client,
+    configuration: &Configuration,
+) -> Result<Option<GitBranch>, Problem> {
+    let mut branches = branches_of(client, &configuration.url, configuration.namespace()).await?;
+    branches.retain(|branch| branch.spec.branch == configuration.written_branch());
     Ok(branches
         .into_iter()
         .min_by_key(|branch| branch.creation_timestamp().map(|time| time.0)))
@@ -259,15 +265,18 @@ async fn has_secret(client: &Client, namespace: &str, name: &str) -> Result<bool
 
 async fn missing_credentials(
     client: &Client,
-    mirror: &Mirror,
+    configuration: &Configuration,
     script: &mut Script,
 ) -> Result<Vec<Credential>, Problem> {
-    let (token, has_pull_requests) = (mirror.token_secret(), mirror.pull_requests.is_some());
-    let mut names = BTreeSet::from([mirror.git_secret()]);
+    let (token, has_pull_requests) = (
+        configuration.token_secret(),
+        configuration.pull_requests.is_some(),
+    );
+    let mut names = BTreeSet::from([configuration.git_secret()]);
     if has_pull_requests {
         names.insert(token.clone());
     }
-    let rights = match (mirror.url.scheme(), has_pull_requests) {
+    let rights = match (configuration.url.scheme(), has_pull_requests) {
         (Scheme::Ssh, _) => "open pull requests",
         (_, true) => "push and open pull requests",
         (_, false) => "push",
@@ -276,7 +285,7 @@ async fn missing_credentials(
     let mut missing = Vec::new();
     for name in names {
         let secret = Reference {
-            namespace: mirror.branch_namespace.clone(),
+            namespace: configuration.branch_namespace.clone(),
             name,
         };
         if has_secret(client, &secret.namespace, &secret.name).await? {
@@ -301,8 +310,8 @@ struct Need<'a> {
     cluster_resources: bool,
 }
 
-fn needs(mirror: &Mirror) -> Vec<Need<'_>> {
-    let spec = &mirror.target.spec;
+fn needs(configuration: &Configuration) -> Vec<Need<'_>> {
+    let spec = &configuration.target.spec;
     let need = |holder, list, namespaces| Need {
         holder,
         list,
@@ -310,7 +319,7 @@ fn needs(mirror: &Mirror) -> Vec<Need<'_>> {
         cluster_resources: false,
     };
     // Appliers are listed in the granted namespaces, and a later one can be in any.
-    let watched = mirror
+    let watched = configuration
         .target
         .watched
         .iter()
@@ -319,9 +328,13 @@ fn needs(mirror: &Mirror) -> Vec<Need<'_>> {
 
     let mut needs = vec![Need {
         cluster_resources: spec["appliers"]["watch"]["clusterScoped"] == true,
-        ..need(&mirror.kube_provider, List::Targets, sources.collect())
+        ..need(
+            &configuration.kube_provider,
+            List::Targets,
+            sources.collect(),
+        )
     }];
-    needs.extend(mirror.hub.iter().map(|hub| {
+    needs.extend(configuration.hub.iter().map(|hub| {
         need(
             &hub.provider,
             List::Targets,
@@ -329,14 +342,14 @@ fn needs(mirror: &Mirror) -> Vec<Need<'_>> {
         )
     }));
     if !spec["keepLive"].is_null() {
-        let holder = mirror
+        let holder = configuration
             .hub
             .as_ref()
-            .map_or(&mirror.kube_provider, |hub| &hub.provider);
+            .map_or(&configuration.kube_provider, |hub| &hub.provider);
         needs.push(need(
             holder,
             List::Appliers,
-            mirror
+            configuration
                 .applier_namespaces
                 .iter()
                 .map(String::as_str)

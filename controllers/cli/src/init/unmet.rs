@@ -6,8 +6,8 @@
 use model::{Namespace, RepositoryUrl, Scheme};
 use serde_json::Value;
 
+use super::configuration::Configuration;
 use super::installation::{Installation, referenced};
-use super::mirror::Mirror;
 use super::objects::{items, text};
 use super::{Arguments, prune, remote, rules};
 
@@ -31,19 +31,19 @@ pub(super) struct Unmet {
 /// A flag, whether it is given, whether it is true of the objects, and the remedy.
 type Check = (&'static str, bool, bool, &'static str);
 
-/// Compares each given flag with the objects. `mirror` has what a first run would create.
+/// Compares each given flag with the objects. `configuration` has what a first run would create.
 ///
 /// The flags that are missing here choose the target, or say how the command runs. A test goes through all.
 pub(super) fn flags(
     arguments: &Arguments,
-    mirror: &Mirror,
+    configuration: &Configuration,
     installation: &Installation,
 ) -> Vec<Unmet> {
     let checks = [
         of_appliers(arguments, installation),
-        of_watches(arguments, mirror, installation),
+        of_watches(arguments, configuration, installation),
         of_settings(arguments, &installation.target["spec"]),
-        of_repository(arguments, mirror, installation),
+        of_repository(arguments, configuration, installation),
     ];
     let unmet = checks
         .into_iter()
@@ -80,7 +80,7 @@ fn of_appliers(arguments: &Arguments, installation: &Installation) -> Vec<Check>
 }
 
 #[rustfmt::skip]
-fn of_watches(arguments: &Arguments, mirror: &Mirror, installation: &Installation) -> Vec<Check> {
+fn of_watches(arguments: &Arguments, configuration: &Configuration, installation: &Installation) -> Vec<Check> {
     let watch = &installation.target["spec"]["appliers"]["watch"];
     let limited_to = Vec::from_iter(items(&watch["namespaces"]).iter().map(text));
     let of_rules = Vec::from_iter(installation.entries().filter_map(|it| it["sourceNamespace"].as_str()));
@@ -90,10 +90,10 @@ fn of_watches(arguments: &Arguments, mirror: &Mirror, installation: &Installatio
     let watches_given = given.iter().all(|name| of_rules.contains(name));
     let watches_no_other = limited_to.iter().chain(&of_rules).all(|name| given.contains(name));
     vec![
-        ("--selector", arguments.cluster.selector.is_some(), has_selector(mirror, installation), EDIT_RULES),
+        ("--selector", arguments.cluster.selector.is_some(), has_selector(configuration, installation), EDIT_RULES),
         ("--only-namespace", !given.is_empty(), watches_given && watches_no_other, EDIT_RULES),
         ("--all-namespaces", arguments.all_namespaces, watches_all, EDIT_RULES),
-        ("--age-recipient", !arguments.age_recipient.is_empty(), mirrors_secrets(mirror, installation), EDIT_RULES),
+        ("--age-recipient", !arguments.age_recipient.is_empty(), mirrors_secrets(configuration, installation), EDIT_RULES),
         ("--cluster-scoped", arguments.cluster_scoped, watch["clusterScoped"] == true, NO_WATCH),
         ("--appliers", arguments.appliers, watch["appliers"] == true, NO_WATCH),
     ]
@@ -121,7 +121,7 @@ fn of_settings(arguments: &Arguments, spec: &Value) -> Vec<Check> {
 }
 
 #[rustfmt::skip]
-fn of_repository(arguments: &Arguments, mirror: &Mirror, installation: &Installation) -> Vec<Check> {
+fn of_repository(arguments: &Arguments, configuration: &Configuration, installation: &Installation) -> Vec<Check> {
     let provider = installation.provider.as_ref().map_or(&Value::Null, |it| &it["spec"]);
     let (url, api) = (installation.url(), &provider["pullRequests"]);
     let remedy = |usual| if provider.is_null() { UNREAD } else { usual };
@@ -131,7 +131,7 @@ fn of_repository(arguments: &Arguments, mirror: &Mirror, installation: &Installa
     // A pull request without a parent goes to the default branch, which may be any.
     let has_branch = installation.branch.is_some()
         && installation.applied_branch().is_none_or(|it| Some(it) == arguments.branch.as_deref());
-    let token = mirror.token_secret();
+    let token = configuration.token_secret();
     let uses_token = [provider, api].iter().any(|it| text(&it["secretRef"]["name"]) == token);
     vec![
         ("--url", arguments.url.is_some(), has_url, remedy(REPLACE)),
@@ -156,15 +156,18 @@ fn is_same_way((given, stored): (&str, &RepositoryUrl)) -> bool {
         .is_ok_and(|given| (given.id(), given.scheme()) == (stored.id(), stored.scheme()))
 }
 
-fn has_selector(mirror: &Mirror, installation: &Installation) -> bool {
+fn has_selector(configuration: &Configuration, installation: &Installation) -> bool {
     installation.entries().all(|entry| {
         let stored = rules::expressions_of(&entry["objectSelector"]);
-        mirror.expressions.iter().all(|it| stored.contains(it))
+        configuration
+            .expressions
+            .iter()
+            .all(|it| stored.contains(it))
     })
 }
 
-fn mirrors_secrets(mirror: &Mirror, installation: &Installation) -> bool {
-    let [stored, wanted] = [&installation.target["spec"], &mirror.target.spec]
+fn mirrors_secrets(configuration: &Configuration, installation: &Installation) -> bool {
+    let [stored, wanted] = [&installation.target["spec"], &configuration.target.spec]
         .map(|spec| items(&spec["encryption"]["age"]["recipients"]["publicKeys"]));
     let entries = installation.entries();
     let mut resources = entries.flat_map(|entry| items(&entry["resources"]));
@@ -181,7 +184,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::init::mirror::tests::mirror_of_namespaces;
+    use crate::init::configuration::tests::configuration_of_namespaces;
     use crate::init::update::{self, Change};
 
     #[derive(Parser)]
@@ -258,7 +261,7 @@ mod tests {
 
     /// Returns a target of one namespace that has the opposite of what a flag asks for.
     fn existing(flag: &str) -> Installation {
-        let mut first = mirror_of_namespaces(0);
+        let mut first = configuration_of_namespaces(0);
         first.pull_requests = None;
         first.target.watched = [(Namespace::new("shop").ok(), TypeId::new("", "services"))].into();
         first.target.spec = json!({"prune": {"mode": "Never"}, "appliers": {"roots": ["argocd/root"], "watch": {"namespaces": ["shop"]}}});
@@ -282,17 +285,17 @@ mod tests {
     }
 
     /// Returns what a first run with the flags of the cases would create.
-    fn wanted(arguments: &Arguments) -> Mirror {
-        let mut mirror = mirror_of_namespaces(1);
-        mirror.secret.clone_from(&arguments.secret);
-        mirror.pull_requests = remote::pull_requests(arguments, &mirror.url).unwrap();
-        mirror.expressions = rules::expressions("app=web").unwrap();
+    fn wanted(arguments: &Arguments) -> Configuration {
+        let mut configuration = configuration_of_namespaces(1);
+        configuration.secret.clone_from(&arguments.secret);
+        configuration.pull_requests = remote::pull_requests(arguments, &configuration.url).unwrap();
+        configuration.expressions = rules::expressions("app=web").unwrap();
 
         let mut watch = json!({"clusterScoped": true, "appliers": true});
         if !arguments.all_namespaces {
             watch["namespaces"] = json!(["data"]);
         }
-        mirror.target.spec = json!({
+        configuration.target.spec = json!({
             "appliers": {"roots": arguments.root, "cluster": ["harbour"], "watch": watch},
             "clusterName": "edge",
             "prune": {"mode": "Created"},
@@ -300,15 +303,15 @@ mod tests {
             "encryption": {"provider": "sops", "age": {"recipients": {"publicKeys": ["age1"]}}},
         });
         if arguments.all_routes {
-            mirror.target.spec["appliers"]["routes"] = json!("All");
+            configuration.target.spec["appliers"]["routes"] = json!("All");
         }
         if arguments.clean_overrides {
-            mirror.target.spec["overrides"] = json!({"cleanup": "Auto"});
+            configuration.target.spec["overrides"] = json!({"cleanup": "Auto"});
         }
         if arguments.keep_live {
-            mirror.target.spec["keepLive"] = json!({"timeout": "2m"});
+            configuration.target.spec["keepLive"] = json!({"timeout": "2m"});
         }
-        mirror
+        configuration
     }
 
     #[test]
@@ -329,13 +332,13 @@ mod tests {
         {
             let words = ["init", "--apply"].into_iter().chain(case.split(' '));
             let (arguments, flag) = (Command::parse_from(words).arguments, flag_of(case));
-            let (mirror, before) = (wanted(&arguments), existing(flag));
+            let (configuration, before) = (wanted(&arguments), existing(flag));
             let is_unmet = |installation: &Installation| {
-                let unmet = flags(&arguments, &mirror, installation);
+                let unmet = flags(&arguments, &configuration, installation);
                 unmet.iter().any(|unmet| unmet.flag == flag)
             };
 
-            let changes = update::changes(&arguments, arguments.upgrade, &mirror, &before);
+            let changes = update::changes(&arguments, arguments.upgrade, &configuration, &before);
             let shown = Vec::from_iter(changes.iter().flat_map(Change::describe)).join("\n");
             let is_refused = is_unmet(&before.after(&changes, &[]));
             let is_expected = match effect {

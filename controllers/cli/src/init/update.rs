@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use model::Namespace;
 use serde_json::{Value, json};
 
+use super::configuration::Configuration;
 use super::installation::Installation;
-use super::mirror::Mirror;
 use super::objects::{self, items, text};
 use super::{Arguments, rules};
 
@@ -21,12 +21,12 @@ pub(super) struct Change {
 }
 
 /// Returns the changes in the order in which to make them: the GitProvider has to grant a branch before the GitBranch
-/// uses it. `mirror` has what a first run would create, and `installation` what exists. With `upgrades` (`--upgrade`),
+/// uses it. `configuration` has what a first run would create, and `installation` what exists. With `upgrades` (`--upgrade`),
 /// the target also gets the settings and kinds that it lacks.
 pub(super) fn changes(
     arguments: &Arguments,
     upgrades: bool,
-    mirror: &Mirror,
+    configuration: &Configuration,
     installation: &Installation,
 ) -> Vec<Change> {
     let change = |object: &Value, edit: &dyn Fn(&mut Value)| {
@@ -37,7 +37,7 @@ pub(super) fn changes(
             spec,
         })
     };
-    let [provider, branch] = mirror
+    let [provider, branch] = configuration
         .provider_and_branch()
         .map(|mut wanted| wanted["spec"].take());
     let starts_pull_requests = arguments.pull_request && !installation.has_pull_requests();
@@ -51,7 +51,7 @@ pub(super) fn changes(
             merge(&mut spec["pullRequests"], &provider["pullRequests"]);
         }
         if starts_pull_requests {
-            let namespace = &mirror.git_branch().namespace;
+            let namespace = &configuration.git_branch().namespace;
             let grant = json!({"consumerNamespaces": {"from": "Names", "names": [namespace]}, "branchPatterns": [branch["branch"]]});
             add_items(&mut spec["allowedGitBranches"], &[grant]);
         }
@@ -72,31 +72,31 @@ pub(super) fn changes(
     changes.extend(change(&installation.target, &|spec| {
         // The branch of a pull request has the cluster's name, so that two clusters do not share one.
         if upgrades || starts_pull_requests {
-            fill(spec, &mirror.target.spec, "/clusterName");
+            fill(spec, &configuration.target.spec, "/clusterName");
         }
         // A missing `helm` means --no-helm, or a target from an older `init`. `allowSaves` tells them apart, because
         // both defaults came in the same version. A target for one folder never has `allowSaves`.
         if upgrades && spec.pointer("/appliers/allowSaves").is_none() {
-            fill(spec, &mirror.target.spec, "/helm");
+            fill(spec, &configuration.target.spec, "/helm");
         }
         if upgrades {
             for pointer in ["/appliers/watch", "/appliers/allowSaves"] {
-                fill(spec, &mirror.target.spec, pointer);
+                fill(spec, &configuration.target.spec, pointer);
             }
         }
         if upgrades || !arguments.cluster.appliers.applier_cluster.is_empty() {
-            add_cluster_names(&mirror.target.spec, spec);
+            add_cluster_names(&configuration.target.spec, spec);
         }
-        edit_target(arguments, &mirror.target.spec, spec);
+        edit_target(arguments, &configuration.target.spec, spec);
     }));
 
     let own_rule = installation
         .rules
         .iter()
-        .find(|rule| rule["metadata"]["name"] == mirror.name.as_str());
+        .find(|rule| rule["metadata"]["name"] == configuration.name.as_str());
     changes.extend(own_rule.and_then(|stored| {
         change(stored, &|spec| {
-            edit_rule(arguments, upgrades, mirror, installation, spec);
+            edit_rule(arguments, upgrades, configuration, installation, spec);
         })
     }));
     changes
@@ -182,7 +182,7 @@ fn edit_target(arguments: &Arguments, wanted: &Value, spec: &mut Value) {
 fn edit_rule(
     arguments: &Arguments,
     upgrades: bool,
-    mirror: &Mirror,
+    configuration: &Configuration,
     installation: &Installation,
     spec: &mut Value,
 ) {
@@ -192,7 +192,7 @@ fn edit_rule(
             .flat_map(|entry| items(&entry["resources"]))
             .map(text),
     );
-    let mut missing = mirror.target.watched.clone();
+    let mut missing = configuration.target.watched.clone();
     missing.retain(|(_, type_id)| {
         let is_asked_for = if *type_id == rules::secrets() {
             !arguments.age_recipient.is_empty()
@@ -201,7 +201,11 @@ fn edit_rule(
         };
         is_asked_for && !named.contains(&*type_id.resource) && !named.contains("*")
     });
-    let added = rules::entries(&missing, &mirror.target.namespace, &mirror.expressions);
+    let added = rules::entries(
+        &missing,
+        &configuration.target.namespace,
+        &configuration.expressions,
+    );
 
     let stored_namespaces = items(&installation.target["spec"]["appliers"]["watch"]["namespaces"]);
     let (mut entries, mut namespaces) = (
@@ -363,7 +367,7 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::init::mirror::tests::mirror_of_namespaces;
+    use crate::init::configuration::tests::configuration_of_namespaces;
 
     #[derive(Parser)]
     struct Command {
@@ -386,8 +390,8 @@ mod tests {
                 json!({"rules": [{"resources": ["services"], "sourceNamespace": "shop"}]}),
             )],
         };
-        let mut mirror = mirror_of_namespaces(1);
-        mirror.target.spec = json!({"prune": {"limit": 10}, "encryption": {"provider": "sops", "age": {"recipients": {"publicKeys": ["age1"]}}}});
+        let mut configuration = configuration_of_namespaces(1);
+        configuration.target.spec = json!({"prune": {"limit": 10}, "encryption": {"provider": "sops", "age": {"recipients": {"publicKeys": ["age1"]}}}});
 
         let arguments = Command::parse_from(
             ["init", "--apply"]
@@ -395,7 +399,7 @@ mod tests {
                 .chain(flags.split_whitespace()),
         )
         .arguments;
-        let changes = changes(&arguments, arguments.upgrade, &mirror, &installation);
+        let changes = changes(&arguments, arguments.upgrade, &configuration, &installation);
         Vec::from_iter(changes.iter().flat_map(Change::describe)).join("\n")
     }
 

@@ -29,7 +29,7 @@ pub(super) struct Hub {
 }
 
 /// The configuration for mirroring into one folder.
-pub(super) struct Mirror {
+pub(super) struct Configuration {
     /// The name of the GitTarget.
     pub(super) name: String,
     /// The start of the names of the GitProvider, the GitBranch and the Secrets.
@@ -57,7 +57,7 @@ pub(super) struct Mirror {
     pub(super) expressions: Vec<Value>,
 }
 
-impl Mirror {
+impl Configuration {
     pub(super) fn namespace(&self) -> &str {
         self.target.namespace.as_str()
     }
@@ -197,10 +197,10 @@ pub(super) mod tests {
 
     use super::*;
 
-    pub(in crate::init) fn mirror_of_namespaces(count: usize) -> Mirror {
+    pub(in crate::init) fn configuration_of_namespaces(count: usize) -> Configuration {
         let namespace = |number: usize| Namespace::new(format!("team-{number}")).unwrap();
         let url = RepositoryUrl::new("git@git.example.com:acme/Shop.git").unwrap();
-        Mirror {
+        Configuration {
             name: "apps".to_owned(),
             prefix: repository_name(&url),
             url,
@@ -230,7 +230,7 @@ pub(super) mod tests {
 
     #[test]
     fn pull_requests_over_ssh_get_a_token_beside_the_key() {
-        let [provider, _] = mirror_of_namespaces(1).provider_and_branch();
+        let [provider, _] = configuration_of_namespaces(1).provider_and_branch();
         assert_eq!(provider["spec"]["secretRef"]["name"], "shop-git-ssh");
         assert_eq!(
             provider["spec"]["pullRequests"]["secretRef"]["name"],
@@ -240,7 +240,7 @@ pub(super) mod tests {
 
     #[test]
     fn entries_beyond_the_limit_go_to_another_watch_rule() {
-        let last = mirror_of_namespaces(rules::MAX_ITEMS + 1)
+        let last = configuration_of_namespaces(rules::MAX_ITEMS + 1)
             .objects(None)
             .pop()
             .unwrap();
