@@ -2,13 +2,14 @@
 //!
 //! [`BranchState::step`] takes a time and an event and returns effects. It owns all mutable state of a branch.
 //! [`window`] collects changes, [`writes`] queues them, [`targets`] tracks each folder, [`retry`] handles backoff,
-//! [`permit`] gates cycles, [`recovery`] handles a previous writer's journal, and [`shutdown`] ends the writer. This
-//! file sequences them. [`changes`] follows each change to its outcome, and [`unwritten`] records what is not in Git.
-//! [`comparison`] keeps that record true for a folder that people own.
+//! [`schedule`] starts cycles, [`permit`] gates them, [`recovery`] handles a previous writer's journal, and [`shutdown`]
+//! ends the writer. This file sequences them. [`changes`] follows each change to its outcome, and [`unwritten`] records
+//! what is not in Git. [`comparison`] keeps that record true for a folder that people own.
 //!
 //! [`saves`] and [`applies`] keep the state of CommitRequests and of shared folders private, and do not know
 //! [`BranchState`]. They return what the branch must do.
 
+mod accessors;
 mod applies;
 mod changes;
 mod comparison;
@@ -29,6 +30,7 @@ mod refused_removals;
 mod removals;
 mod retry;
 mod saves;
+mod schedule;
 mod sharing;
 mod shutdown;
 mod snapshots;
@@ -43,34 +45,29 @@ mod waiting;
 mod window;
 mod writes;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
+use std::collections::BTreeSet;
 
-use model::{
-    BranchName, ClaimKey, Collection, CommitId, Gap, GitBranchKey, Millis, Now, RepositoryId,
-    Signature, TargetKey,
-};
+use model::{BranchName, CommitId, GitBranchKey, Millis, Now, RepositoryId, Signature, TargetKey};
+use permit::CycleState;
+use recovery::Recovery;
+use removals::Removals;
 use serde::{Deserialize, Serialize};
-use status_store::{
-    ApplierView, BranchView, IntakeState, ProvedBy, PushView, ReadRequest, SharedView,
-};
+use shutdown::{Drain, Stopping};
+use status_store::{BranchView, IntakeState, ProvedBy, PushView};
+use writes::WriteQueue;
 
-use crate::cycle::{CycleRequest, Unanswered};
+use crate::cycle::Unanswered;
 use crate::effect::{DropReason, Dropped, Effect};
 use crate::journal::Settled;
 use crate::message::{BranchMessage, Event, RecordRequest};
 use crate::save::SaveStatuses;
-use permit::CycleState;
+
 pub use prune_limit::{Occasion, PruneLimit};
-use recovery::Recovery;
-use removals::Removals;
 pub use retry::RetryClock;
 pub use shutdown::FINAL_PUSH_TIMEOUT;
-use shutdown::{Drain, Stopping};
 pub use targets::{TargetState, Targets};
 pub use unwritten::entries::{field_names, kept_document};
 pub use window::OpenWindow;
-use writes::WriteQueue;
 pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
 
 /// The branch that a writer serves. Fixed for the writer's lifetime.
@@ -172,14 +169,6 @@ pub struct BranchState {
     stopping: Option<Stopping>,
     stopped: bool,
 }
-
-/// How often the remote is read while a target has refusals. A fix in Git causes no Kubernetes event.
-const RECHECK_INTERVAL: Millis = 10_000;
-
-/// How often it is read while a target has other unwritten changes, which can last.
-const UNWRITTEN_INTERVAL: Millis = 60_000;
-/// How often it is read while a pull request's branch exists, to notice the merge and changes of the parent.
-const PULL_REQUEST_INTERVAL: Millis = 60_000;
 
 impl BranchState {
     /// Creates the initial state. The first step requests a read of the remote.
@@ -510,129 +499,6 @@ impl BranchState {
         self.trusted = false;
     }
 
-    /// Returns when the next cycle has to run, or `None` when nothing asks for one.
-    fn next_cycle_at(&self) -> Option<Millis> {
-        let times = [self.next_git_work_at(), self.next_comparison_at()];
-        times.into_iter().flatten().min()
-    }
-
-    /// Returns when the remote has to be read or written.
-    fn next_git_work_at(&self) -> Option<Millis> {
-        let recheck = self.targets.has_refusals().then_some(RECHECK_INTERVAL);
-        let is_proposed =
-            self.parent.is_some() && self.base.as_ref().is_some_and(|it| it.commit.is_some());
-        let interval = recheck
-            .into_iter()
-            .chain(is_proposed.then_some(PULL_REQUEST_INTERVAL))
-            .chain(self.targets.has_unwritten().then_some(UNWRITTEN_INTERVAL))
-            .chain(self.settings.refresh_interval)
-            .min();
-        let refresh = match (&self.base, interval) {
-            (Some(base), Some(interval)) => Some(base.proved_at.monotonic.saturating_add(interval)),
-            _ => None,
-        };
-        let publish = (!self.writes.pending.is_empty()).then(|| self.publish_at());
-        let at_once = (!self.writes.drafts.is_empty()
-            || self.ls_remote_wanted
-            || self.applies.has_queries()
-            || !self.unanswered.is_empty()
-            || self.recovery.is_unresolved())
-        .then_some(0);
-        let wanted = [refresh, publish, at_once].into_iter().flatten().min()?;
-        let not_before = self
-            .retry
-            .as_ref()
-            .map_or(0, |retry| retry.retry_at.monotonic);
-        Some(
-            wanted
-                .max(not_before)
-                .min(self.search_at().unwrap_or(Millis::MAX)),
-        )
-    }
-
-    /// Returns when the push cooldown allows a push. A first snapshot is exempt, because its target is not Ready
-    /// before it is pushed.
-    fn publish_at(&self) -> Millis {
-        let is_snapshot = |write: &Arc<PendingWrite>| write.source == WriteSource::Resync;
-        let is_first = self.writes.pending.iter().any(is_snapshot)
-            && self.targets.awaits_first_snapshot_push();
-        if is_first
-            || self.saves.awaits_push(&self.targets)
-            || self.applies.is_flushing()
-            || self.has_writes_to_drain()
-            || self.has_writes_of_draining_target()
-        {
-            return 0;
-        }
-        match (&self.last_push, self.stopping) {
-            (_, Some(_)) | (None, _) => 0,
-            (Some((_, at)), None) => at.monotonic.saturating_add(self.settings.push_cooldown),
-        }
-    }
-
-    fn request_permit_if_due(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        let due = self.next_cycle_at().is_some_and(|at| at <= now.monotonic);
-        if self.cycle == CycleState::Rests && !self.stopped && due {
-            self.cycle = CycleState::waits(now);
-            effects.push(Effect::RequestPermit);
-        }
-    }
-
-    /// Requests a cycle with the current state, however long the wait for the permit was.
-    fn start_cycle(&mut self, now: Now, effects: &mut Vec<Effect>) {
-        if self.stopped || !matches!(self.cycle, CycleState::Waits { .. }) {
-            return;
-        }
-        self.only_compares = self.next_git_work_at().is_none_or(|at| at > now.monotonic)
-            && self.next_comparison_at().is_some();
-        if self.only_compares {
-            let request = CycleRequest {
-                only_compares: true,
-                comparisons: self.comparison_requests(now.monotonic),
-                ..self.bare_request(now)
-            };
-            self.cycle = CycleState::Runs;
-            return effects.push(Effect::RunCycle(Box::new(request)));
-        }
-
-        self.screen_drafts();
-        self.defer_later_drafts();
-        self.mark_late_writes(now);
-        let request = CycleRequest {
-            evicted: self.evicted_writes(),
-            unanswered: self.unanswered.clone(),
-            doubtful: self.recovery.doubtful().to_vec(),
-            publish: self.publish_at() <= now.monotonic,
-            ls_remote: self.ls_remote_wanted || self.writes.is_empty(),
-            drafts: self.writes.drafts.iter().cloned().collect(),
-            saves: self.saves.writes(),
-            history: self.applies.history_queries(&self.targets),
-            shared: self.shared_folders(),
-            unobserved: self.document_queries(),
-            prune_limits: self.prune_limits(),
-            watched: self.targets.watched(),
-            comparisons: self.comparison_requests(now.monotonic),
-            ..self.bare_request(now)
-        };
-        self.ls_remote_wanted = false;
-        self.cycle = CycleState::Runs;
-        effects.push(Effect::RunCycle(Box::new(self.steer(request))));
-    }
-
-    /// Returns a request that describes the branch, and asks for nothing.
-    fn bare_request(&self, now: Now) -> CycleRequest {
-        CycleRequest {
-            trusted: self.trusted && self.unanswered.is_empty(),
-            known_tip: self.base.as_ref().and_then(|base| base.commit.clone()),
-            started_at: now.wall,
-            budget: self.settings.cycle_budget,
-            committer: self.committer.clone(),
-            targets: self.targets.configs(),
-            pending: self.writes.pending.iter().cloned().collect(),
-            ..CycleRequest::default()
-        }
-    }
-
     /// Pauses intake while the buffer is full. During an outage it stays paused until a push lands, even if room is
     /// freed otherwise, because new changes could not be published.
     fn settle_intake(&mut self) {
@@ -657,89 +523,5 @@ impl BranchState {
         let pending: usize = self.writes.pending.iter().map(|write| write.bytes).sum();
         let parked = self.applies.parked_bytes(self.settings.item_charge);
         window + drafts + pending + parked + self.recovery.held_bytes(self.settings.item_charge)
-    }
-}
-
-/// Read-only accessors for [`report`](crate::report).
-impl BranchState {
-    pub fn identity(&self) -> &BranchIdentity {
-        &self.identity
-    }
-
-    pub(crate) fn base(&self) -> Option<&Base> {
-        self.base.as_ref()
-    }
-
-    pub(crate) fn foreign(&self) -> Option<&CommitId> {
-        self.foreign.as_ref()
-    }
-
-    pub fn open_windows(&self) -> &[OpenWindow] {
-        &self.windows
-    }
-
-    pub(crate) fn pending(&self) -> &VecDeque<Arc<PendingWrite>> {
-        &self.writes.pending
-    }
-
-    pub(crate) fn drafts(&self) -> &VecDeque<Arc<Draft>> {
-        &self.writes.drafts
-    }
-
-    pub(crate) fn targets(&self) -> &Targets {
-        &self.targets
-    }
-
-    pub fn retry_clock(&self) -> Option<&RetryClock> {
-        self.retry.as_ref()
-    }
-
-    /// Returns the start of the wait for a host permit, once it is long enough to report.
-    pub(crate) fn waits_since(&self) -> Option<Now> {
-        self.cycle.reported_since()
-    }
-
-    pub(crate) fn last_push(&self) -> Option<&PushView> {
-        self.last_push.as_ref().map(|(view, _)| view)
-    }
-
-    /// Returns the recovered writes and the messages that are held behind them.
-    pub(crate) fn recovered(&self) -> impl Iterator<Item = status_store::PendingView> + '_ {
-        self.recovery.pending()
-    }
-
-    pub(crate) fn open_gaps(
-        &self,
-        key: &TargetKey,
-        target: &TargetState,
-    ) -> BTreeMap<Collection, Gap> {
-        self.gaps.open(key, target)
-    }
-
-    pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
-        let (view, state) = (self.applies.shared_view(target)?, self.targets.get(target)?);
-        let awaits_applier = !state.has_no_applier() && state.comparisons.is_waiting_for_apply();
-        Some(SharedView {
-            has_had_folder: state.has_had_folder,
-            is_git_ahead: view.is_git_ahead || awaits_applier,
-            ..view
-        })
-    }
-
-    pub(crate) fn read_request(&self, target: &TargetKey) -> ReadRequest {
-        self.applies.read_request(target)
-    }
-
-    pub(crate) fn applier_views(&self) -> BTreeMap<ClaimKey, ApplierView> {
-        self.applies.applier_views(&self.facts(), &self.targets)
-    }
-
-    /// Counts the changes of a target that wait to be classified.
-    pub(crate) fn parked_changes(&self, target: Option<&TargetKey>) -> usize {
-        self.applies.parked_count(target)
-    }
-
-    pub(crate) fn buffered(&self) -> usize {
-        self.buffered_bytes()
     }
 }

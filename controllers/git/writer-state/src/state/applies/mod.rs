@@ -17,34 +17,36 @@ mod outage;
 mod overflow;
 mod parked;
 mod paused_fields;
+mod reasons;
 mod replaced;
 mod round_trips;
 mod snapshots;
+mod targets;
+mod tips;
 mod view;
 mod writers;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use model::{ClaimKey, Collection, CommitId, FieldPath, Millis, Now, ResourceId, TargetKey};
-use status_store::{ApplyCounts, ApplyFailure, ApplyReason, FollowedCommit, Leftover};
+use observed::Observed;
+use parked::Parked;
+use status_store::{ApplyCounts, ApplyFailure, FollowedCommit, Leftover};
 
+use self::reasons::Reasons;
+use self::tips::Tips;
 use super::{Targets, WriteId, WriteQueue};
-use crate::applier::{AppliedRevision, Coordination, HistoryQueries, OperationFacts, Writable};
-use crate::cycle::CycleOutcome;
+use crate::applier::{AppliedRevision, OperationFacts, Writable};
 use crate::effect::Occurrence;
-use crate::message::TargetConfig;
+
 pub(super) use applied::Apply;
 pub(super) use edits::fields_of;
 pub(super) use events::{Admission, Classified, Decision};
-use observed::Observed;
-use parked::Parked;
 pub(super) use parked::Released;
 pub(super) use replaced::Replaced;
 
 /// How long an applier is remembered after its last target, so that its hand-back can ask for a flush.
 const LINGER: Millis = 60_000;
-/// How many tips are remembered.
-const MAX_TIPS: usize = 1024;
 
 /// The appliers of a branch.
 #[derive(Debug, Clone, Default)]
@@ -98,34 +100,6 @@ impl Requests {
     fn resync(&mut self, target: &TargetKey, collection: Collection) {
         self.resyncs
             .push((target.clone(), collection, Writable::NONE));
-    }
-}
-
-/// The tips that the branch had, numbered in order. A later tip contains an earlier one, short of a forced push.
-#[derive(Debug, Clone, Default)]
-struct Tips {
-    known: VecDeque<(u64, CommitId)>,
-    newest: u64,
-    newest_foreign: u64,
-}
-
-impl Tips {
-    fn position(&self, commit: &CommitId) -> Option<u64> {
-        let found = self.known.iter().rfind(|(_, known)| known == commit);
-        found.map(|(position, _)| *position)
-    }
-
-    /// Returns whether the commit is new as the tip.
-    fn push(&mut self, commit: &CommitId) -> bool {
-        if self.known.back().is_some_and(|(_, tip)| tip == commit) {
-            return false;
-        }
-        self.newest += 1;
-        self.known.push_back((self.newest, commit.clone()));
-        if self.known.len() > MAX_TIPS {
-            self.known.pop_front();
-        }
-        true
     }
 }
 
@@ -231,48 +205,6 @@ struct Attempt {
     position: u64,
     mark: WriteId,
     reasons: Reasons,
-}
-
-/// The causes for an apply.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-struct Reasons(u8);
-
-impl Reasons {
-    const NONE: Self = Self(0);
-    const REPAIR: Self = Self(1);
-    const FOREIGN: Self = Self(2);
-    const REFUSAL: Self = Self(4);
-    /// A new document: applying it marks its object, so that it can be pruned later.
-    const ADOPT: Self = Self(8);
-    /// The only cause that needs no apply if the tip is applied already.
-    const CONVERGE: Self = Self(16);
-    const INPUTS: Self = Self(32);
-    const INTERVAL: Self = Self(64);
-    const CATCH_UP: Self =
-        Self(Self::ADOPT.0 | Self::CONVERGE.0 | Self::INPUTS.0 | Self::INTERVAL.0);
-
-    fn add(&mut self, other: Self) {
-        self.0 |= other.0;
-    }
-
-    fn remove(&mut self, other: Self) {
-        self.0 &= !other.0;
-    }
-
-    fn has(self, other: Self) -> bool {
-        self.0 & other.0 != 0
-    }
-
-    fn list(self) -> Vec<ApplyReason> {
-        let all = [
-            (Self::REPAIR, ApplyReason::Repair),
-            (Self::FOREIGN, ApplyReason::ForeignCommit),
-            (Self::REFUSAL, ApplyReason::Refusal),
-            (Self::CATCH_UP, ApplyReason::CatchUp),
-        ];
-        let due = all.into_iter().filter(|(cause, _)| self.has(*cause));
-        due.map(|(_, reason)| reason).collect()
-    }
 }
 
 #[derive(Debug, Clone)]
@@ -395,115 +327,6 @@ impl Applies {
             .min()
     }
 
-    /// Adds a target to its applier, or updates the applier's settings.
-    pub(super) fn configure_target(
-        &mut self,
-        now: Millis,
-        config: &TargetConfig,
-        coordination: &Coordination,
-    ) {
-        let (target, recorded) = (&config.key, &coordination.recorded);
-        let new = || Applier {
-            known_since: now,
-            is_unclaimed: coordination.claim.is_none(),
-            due: if recorded.repair_pending {
-                Reasons::REPAIR
-            } else {
-                Reasons::NONE
-            },
-            applied: recorded.applied.clone().map(|commit| AppliedRevision {
-                revision: commit.to_string(),
-                commit,
-            }),
-            base: recorded.base_commit.clone(),
-            first_base: recorded.base_commit.clone(),
-            is_unverified: true,
-            leftovers: recorded.leftovers.iter().cloned().collect(),
-
-            recorded_attempts: recorded.attempted.clone(),
-            ..Applier::default()
-        };
-        let applier = match &coordination.claim {
-            Some((claim, _)) => self.appliers.entry(claim.clone()).or_insert_with(new),
-            None => self.unclaimed.entry(target.clone()).or_insert_with(new),
-        };
-        applier.catch_up_after = coordination.catch_up_after;
-        applier.unused_since = None;
-        if applier.targets.insert(target.clone()) {
-            applier.due.add(Reasons::CONVERGE);
-        }
-        let observed = applier.observed.entry(target.clone());
-        observed.or_insert_with(|| Observed::new(recorded)).capture = config.capture.clone();
-        applier.by_hand = coordination.sharing.has_no_applier;
-    }
-
-    /// Takes a target from its applier. Its parked changes must have been released.
-    pub(super) fn remove_target(&mut self, now: Millis, target: &TargetKey) {
-        self.unclaimed.remove(target);
-        let Some(applier) = self.of_target(target) else {
-            return;
-        };
-        applier.targets.remove(target);
-        applier.observed.remove(target);
-        applier.edits.retain(|(of, _), _| of != target);
-        applier.reapplied.retain(|(of, _)| of != target);
-
-        if applier.targets.is_empty() {
-            applier.unused_since = Some(now);
-        }
-    }
-
-    /// Notes where a cycle found or left the branch. Called before the rest of the outcome is taken.
-    pub(super) fn note_tip(
-        &mut self,
-        now: Now,
-        outcome: &CycleOutcome,
-        known_parent: Option<&CommitId>,
-    ) {
-        if let Some(parent) = &outcome.parent {
-            return self.note_proposed_tips(parent, known_parent, outcome);
-        }
-        let Some(tip) = outcome.base.as_ref().and_then(|base| base.commit.as_ref()) else {
-            return;
-        };
-        let tips = &mut self.tips;
-        let is_first = tips.known.is_empty();
-        let pushed = outcome.published.as_ref().map(|published| &published.tip);
-        let foreign = outcome
-            .foreign
-            .as_ref()
-            .or((pushed != Some(tip)).then_some(tip));
-        // A push of ours in the same cycle is before the other commit if it is not the tip.
-        if let Some(pushed) = pushed.filter(|pushed| *pushed != tip) {
-            tips.push(pushed);
-        }
-        let is_foreign = foreign.is_some_and(|foreign| tips.push(foreign)) && !is_first;
-        if is_foreign {
-            tips.newest_foreign = tips.newest;
-        }
-        tips.push(tip);
-        for applier in self.all_mut() {
-            for (target, observed) in &mut applier.observed {
-                for id in outcome.changed_by_others.get(target).into_iter().flatten() {
-                    observed.round_trips.forget(id);
-                }
-            }
-            if is_foreign {
-                applier.due.add(Reasons::FOREIGN);
-                if let Some(retry) = &mut applier.retry {
-                    (retry.attempts, retry.at) = (0, 0);
-                }
-            }
-            if pushed.is_some() {
-                applier.behind_since.get_or_insert(now.monotonic);
-            }
-            applier.take_answers(&outcome.history);
-            for followed in applier.followed.values_mut() {
-                followed.is_doubted |= is_foreign && followed.is_open();
-            }
-        }
-    }
-
     /// Notes that a write is on the remote, or needs no commit after all.
     pub(super) fn note_write_settled(&mut self, write: WriteId, is_published: bool) {
         let position = is_published.then_some(self.tips.newest);
@@ -515,44 +338,6 @@ impl Applies {
                 applier.due.add(reasons);
             }
         }
-    }
-
-    /// Returns the questions for the next cycle.
-    pub(super) fn history_queries(&self, targets: &Targets) -> HistoryQueries {
-        let mut queries = HistoryQueries::default();
-        for applier in self.all() {
-            for (key, observed) in applier
-                .observed
-                .iter()
-                .filter(|(_, it)| !it.unchecked.is_empty())
-            {
-                let objects = observed.unchecked.keys().cloned().collect();
-                queries
-                    .documents
-                    .extend(targets.config(key).map(|target| (target, objects)));
-            }
-            let removals = applier
-                .parked
-                .iter()
-                .filter_map(|parked| parked.query(targets));
-            queries.removals.extend(removals);
-
-            let doubted = applier
-                .followed
-                .iter()
-                .filter(|(_, followed)| followed.is_doubted);
-            queries
-                .followed
-                .extend(doubted.map(|(commit, _)| commit.clone()));
-        }
-        queries
-    }
-
-    /// Forgets the appliers that have had no target for [`LINGER`].
-    pub(super) fn forget_unused(&mut self, now: Now) {
-        let is_expired = |since: Millis| since + LINGER <= now.monotonic;
-        self.appliers
-            .retain(|_, applier| !applier.unused_since.is_some_and(is_expired));
     }
 
     /// Moves each applier's base commit as far as the cluster has caught up.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::cycle::Replay;
+use crate::state::schedule::RECHECK_INTERVAL;
 
 pub(super) fn removal(name: &str, by: &str) -> BranchMessage {
     let mut message = delivery("a", name, 1, by);
