@@ -1,69 +1,37 @@
 //! The I/O shell around the state machine: inbox, clock, timers, Git job and journal. It makes no decisions.
 
+mod clock;
+mod git_job;
+mod inbox;
 mod journal_writer;
+mod occurrences;
 
 use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
-use model::{Millis, Now, Sensitivity};
+use journal_writer::{Batch, JournalWriter};
+use model::{Millis, Sensitivity};
 use status_store::change_log::ChangeRecorder;
 use status_store::{BranchView, DrainState, IntakeState, Publisher, Reader};
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc, watch};
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
-use writer_state::save::{AcceptedSave, SaveStatuses};
+use writer_state::save::SaveStatuses;
 
-use crate::cycle::{CycleOutcome, CycleRequest, GitContext};
-use crate::effect::{Dropped, Effect, Occurrence};
-use crate::handle::{BranchHandle, Envelope, InboxItem, LIFECYCLE_CAPACITY, PAYLOAD_CAPACITY};
+pub use self::clock::{Clock, SystemClock};
+use crate::cycle::{CycleOutcome, GitContext};
+use crate::effect::{Effect, Occurrence};
+use crate::handle::{BranchHandle, Envelope, LIFECYCLE_CAPACITY, PAYLOAD_CAPACITY};
 use crate::host_limiter::{HostLimiter, HostPermits, Permit};
 use crate::journal::Journal;
-use crate::message::{Accepted, BranchMessage, Event};
+use crate::message::{BranchMessage, Event};
 use crate::metrics::BranchMetrics;
 use crate::pull_request::tracker::Tracker;
 use crate::pull_request::{Proposal, ReadRequest};
 use crate::record::{Line, Recorder, effects_without_content, without_content};
 use crate::state::{BranchIdentity, BranchState, Settings};
-use journal_writer::{Batch, Destination, JournalWriter};
-
-/// Limits concurrent Git jobs across all branches. Each uses one of the runtime's 512 blocking threads and may wait for
-/// a second one to write the journal or read a key, so the jobs must not use them all.
-static GIT_JOBS: Semaphore = Semaphore::const_new(256);
-
-/// Source of the current time. Tests advance it manually.
-pub trait Clock: Send + Sync {
-    fn now(&self) -> Now;
-}
-
-/// The system's wall and monotonic clocks.
-#[derive(Debug)]
-pub struct SystemClock {
-    started: Instant,
-}
-
-impl SystemClock {
-    /// Starts the monotonic clock at zero.
-    pub fn start() -> Self {
-        Self {
-            started: Instant::now(),
-        }
-    }
-}
-
-impl Clock for SystemClock {
-    fn now(&self) -> Now {
-        let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-        let wall = SystemTime::now()
-            .duration_since(UNIX_EPOCH)
-            .unwrap_or_default();
-        Now {
-            monotonic: millis(self.started.elapsed()),
-            wall: millis(wall),
-        }
-    }
-}
 
 /// The branch writer actor.
 pub struct BranchActor {
@@ -305,104 +273,6 @@ impl BranchActor {
         Some(recovered.unwrap_or(Event::Deadline))
     }
 
-    /// Stops accepting messages. Queued ones are handled first, then `final_event`.
-    fn close_inbox(&mut self, final_event: Event) {
-        self.inbox.close();
-        self.is_accepting = false;
-        while let Ok(envelope) = self.inbox.try_recv() {
-            self.waiting.push_back(envelope);
-        }
-        // Shutdown does not wait for a retiring branch.
-        self.final_event = Some(final_event);
-    }
-
-    /// Queues the inbox's messages in order.
-    fn receive(&mut self, envelope: Option<Envelope>) {
-        let Some(envelope) = envelope else {
-            // All handles were dropped, so no more messages will come.
-            return self.close_inbox(Event::ShutDown);
-        };
-        self.waiting.push_back(envelope);
-        while let Ok(envelope) = self.inbox.try_recv() {
-            self.waiting.push_back(envelope);
-        }
-    }
-
-    fn can_take_waiting(&self) -> bool {
-        !self.journal_writer.is_busy() && (!self.waiting.is_empty() || self.final_event.is_some())
-    }
-
-    /// Takes queued messages, up to one journal batch. Returns those that need no disk write.
-    fn take_waiting(&mut self) -> Batch {
-        let mut batch = Batch::default();
-        while let Some(envelope) = self.waiting.pop_front() {
-            // A target's folder must be known before a change for it is journaled.
-            let is_settings = matches!(
-                envelope.item,
-                InboxItem::Message(BranchMessage::ConfigureTarget(_))
-            );
-            if is_settings && batch.has_deliveries() {
-                self.waiting.push_front(envelope);
-                break;
-            }
-            self.add_to_batch(envelope, &mut batch);
-            if is_settings {
-                break;
-            }
-        }
-        let ready = if batch.has_deliveries() {
-            self.journal_writer.write(batch)
-        } else {
-            Some(batch)
-        };
-        let mut ready = ready.unwrap_or_default();
-        if self.waiting.is_empty() && !self.journal_writer.is_busy() {
-            ready.events.extend(self.final_event.take());
-        }
-        ready
-    }
-
-    fn add_to_batch(&mut self, envelope: Envelope, batch: &mut Batch) {
-        let arrived = envelope.arrived;
-        let message = match envelope.item {
-            InboxItem::Delivery(delivery) => {
-                batch.destinations.push(Destination {
-                    folder: self.state.folder_of(&delivery.target),
-                    base: self.state.base_of(&delivery.target),
-                });
-                let number = self.journal_writer.number();
-                let delivery = *delivery;
-                BranchMessage::Deliver(Box::new(Accepted { number, delivery }))
-            }
-            InboxItem::Save(save) => BranchMessage::Save(AcceptedSave {
-                number: self.journal_writer.number(),
-                arrived: arrived.wall,
-                save,
-            }),
-            InboxItem::Message(message) => message,
-            InboxItem::Remote(remote) => {
-                self.next_remote = Some(remote);
-                BranchMessage::CredentialChanged
-            }
-        };
-        if let (Some(proposal), BranchMessage::Refresh) = (&self.proposal, &message) {
-            proposal.request_read(ReadRequest::Now);
-        }
-        let event = Event::Received { arrived, message };
-        if matches!(
-            event,
-            Event::Received {
-                message: BranchMessage::Retire,
-                ..
-            }
-        ) {
-            return self.close_inbox(event);
-        }
-        batch.events.push(event);
-        batch.acks.extend(envelope.ack);
-        batch.capacity.extend(envelope.capacity);
-    }
-
     fn feed(&mut self, event: Event) -> Option<usize> {
         let now = self.clock.now();
         let recorded = self.recorder.as_ref().map(|_| without_content(&event));
@@ -490,183 +360,6 @@ impl BranchActor {
         }
         self.publisher.set(view);
         self.saves.set(self.state.save_statuses());
-    }
-
-    fn request_permit(&mut self) {
-        let permit = self.host_limiter.clone().wait();
-        self.permit_request = Some(Box::pin(async move {
-            let permit = permit.await;
-            // The semaphore is never closed; the job would also run without a permit.
-            (permit, GIT_JOBS.acquire().await.ok())
-        }));
-    }
-
-    fn start(&mut self, request: CycleRequest) {
-        let permits = self.permits.take();
-        let git_context = self.git_context.take().or_else(|| (self.spare)());
-        let (Some(mut git_context), Some((permit, thread))) = (git_context, permits) else {
-            self.cannot_start = true;
-            return;
-        };
-        if let Some(remote) = self.next_remote.take() {
-            git_context.use_remote(remote);
-        }
-        if let Some(ledger) = self.journal_writer.ledger() {
-            git_context.use_ledger(ledger);
-        }
-        let metrics = self.metrics.clone();
-        let work = move || {
-            // An abandoned job keeps running, and keeps its thread until it ends.
-            let _held = thread;
-            let started = Instant::now();
-            let may_push =
-                request.publish && !(request.drafts.is_empty() && request.pending.is_empty());
-            let (drafts, pending) = (request.drafts.clone(), request.pending.clone());
-            let saves = request.saves.iter();
-            let with_message = saves.filter(|save| save.accepted.save.message.is_some());
-            let has_save_message: Vec<_> = with_message.map(|save| save.write).collect();
-            let outcome = git_context.run(request);
-            metrics.note_cycle(&outcome, may_push, started.elapsed());
-            for replay in &outcome.replayed {
-                if let Some(before) = pending.iter().find(|write| write.id == replay.id) {
-                    metrics.note_replay(before, replay);
-                }
-            }
-            for decided in &outcome.drafts {
-                if let Some(draft) = drafts.iter().find(|draft| draft.id == decided.id) {
-                    metrics.note_draft(
-                        draft,
-                        &decided.result,
-                        has_save_message.contains(&draft.id),
-                    );
-                }
-            }
-            (git_context, outcome)
-        };
-        let work = tokio::task::spawn_blocking(work);
-        self.job = Some(Box::pin(permit.during(work)));
-    }
-
-    fn finish_job(&mut self, outcome: JobResult) -> Event {
-        self.job = None;
-        match outcome {
-            Ok((git_context, outcome)) => {
-                self.git_context = Some(git_context);
-                if let Some(cycle_error) = &outcome.cycle_error {
-                    let branch = &self.state.identity().key;
-                    tracing::warn!(%branch, kind = ?cycle_error.kind, "cannot publish: {}", cycle_error.message);
-                    // The journal is now the only copy, and may have failed since its last flush.
-                    self.journal_writer.start_flush();
-                }
-                Event::CycleDone(Box::new(outcome))
-            }
-            Err(_) => {
-                tracing::error!(branch = %self.state.identity().key, "the Git job crashed");
-                Event::CycleLost
-            }
-        }
-    }
-
-    fn note_dropped(&self, dropped: &Dropped) {
-        let branch = &self.state.identity().key;
-        let (target, reason) = (&dropped.target, dropped.why.as_str());
-        if dropped.why.is_loss() {
-            tracing::warn!(
-                %branch, %target, reason, changes = dropped.count,
-                "dropped accepted changes; a resync restores their state without their authors"
-            );
-        }
-        self.metrics.note_dropped(dropped.why, dropped.count);
-    }
-
-    fn announce(&self, occurrence: Occurrence) {
-        let branch = &self.state.identity().key;
-        match &occurrence {
-            Occurrence::Cleanup(cleanup) if let Ok(commit) = &cleanup.result => {
-                tracing::info!(%branch, target = %cleanup.target, %commit, "removed overrides");
-                if let Some(changes) = &self.changes {
-                    changes.note_cleanup(&cleanup.target, commit, &cleanup.overrides);
-                }
-            }
-            Occurrence::Published {
-                target,
-                commit,
-                count,
-                subject,
-                ..
-            } => {
-                tracing::info!(%branch, %target, %commit, objects = count, %subject, "published");
-            }
-            Occurrence::Overwritten {
-                target,
-                commit,
-                overwritten,
-            } => {
-                let (path, overwritten) = (&overwritten.path, &overwritten.commit);
-                tracing::warn!(%branch, %target, %commit, %overwritten, %path, "replaced a change that was not applied");
-            }
-            Occurrence::Unobserved { target, documents } => {
-                tracing::warn!(%branch, %target, documents = documents.count, "keeping documents whose objects may have been deleted unobserved");
-            }
-            Occurrence::PauseEnded { target, object } => {
-                tracing::warn!(%branch, %target, %object, "a deletion or replacement has ended the object's pause");
-            }
-            Occurrence::RemovalWithheld {
-                target,
-                object,
-                cause,
-                ..
-            } => {
-                tracing::warn!(%branch, %target, %object, "not writing a removal, because {cause}");
-            }
-            Occurrence::MassRemoval {
-                target, removed, ..
-            } => {
-                tracing::warn!(%branch, %target, removed, "removed most documents of the folder");
-            }
-            Occurrence::ForEditor { .. } => {}
-            Occurrence::Cleanup(cleanup) => {
-                let (target, overrides) = (&cleanup.target, cleanup.overrides.len());
-                match &cleanup.result {
-                    Ok(commit) => {
-                        tracing::info!(%branch, %target, %commit, overrides, "removed overrides");
-                    }
-                    Err(words) => {
-                        tracing::warn!(%branch, %target, overrides, "the server refused a cleanup: {words}");
-                    }
-                }
-            }
-            Occurrence::AutoscalerConflict { target, message }
-            | Occurrence::MissingReference { target, message } => {
-                tracing::warn!(%branch, %target, "{message}");
-            }
-            Occurrence::ControllerOwned { target, objects } => {
-                tracing::warn!(%branch, %target, documents = objects.len(), "not updating documents whose objects a controller owns");
-            }
-            Occurrence::Lost {
-                target, refusal, ..
-            } => {
-                let object = refusal.object.as_ref().map(tracing::field::display);
-                tracing::warn!(%branch, %target, object, code = %refusal.code, "lost an edit: {refusal}");
-                self.metrics.note_lost(target, refusal.code);
-            }
-            Occurrence::Refused { target, refusal } => {
-                let object = refusal.object.as_ref().map(tracing::field::display);
-                tracing::warn!(%branch, %target, object, code = %refusal.code, "not written: {refusal}");
-            }
-            Occurrence::UnmergedCommitsLost { commit, .. } => {
-                tracing::warn!(%branch, %commit, "the branch was deleted, and its last commits cannot be pushed again");
-            }
-            // Reported by the code that removes the journal, when no writer exists.
-            Occurrence::GivenUp { .. } => {}
-            // Logged with the effect that counts them.
-            Occurrence::Dropped { .. } => {}
-            // The journal writer logs each loss.
-            Occurrence::JournalLost { .. } => {}
-        }
-        if self.occurrences.try_send(occurrence).is_err() {
-            self.metrics.note_dropped_announcement();
-        }
     }
 }
 

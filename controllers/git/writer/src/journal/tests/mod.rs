@@ -1,6 +1,8 @@
 //! The file journal under truncation, corruption, a full disk and deletion.
 
 mod backup;
+mod formats;
+mod locking;
 mod model_based;
 
 use std::fs::{self, File};
@@ -348,68 +350,6 @@ fn an_unreadable_journal_is_renamed_not_overwritten() {
 }
 
 #[test]
-fn a_journal_has_one_writer_and_the_next_waits_for_it() {
-    let (fixture, mut first) = Fixture::with(&sample_deliveries(1));
-    let (reported, hears) = std::sync::mpsc::channel();
-    std::thread::scope(|threads| {
-        let second = threads.spawn(|| {
-            reported.send(()).unwrap();
-            fixture.start().1
-        });
-        hears.recv().unwrap();
-        // The second writer must not have read yet, whether or not it has reached the lock.
-        accept(&mut first, 2, &sample_deliveries(2)[1]).unwrap();
-        assert!(!second.is_finished());
-        drop(first);
-        assert_eq!(numbers(&second.join().unwrap()), [1, 2]);
-    });
-}
-
-#[test]
-fn a_waiting_writer_stays_blocked_when_the_lock_file_is_recreated() {
-    let (fixture, mut first) = Fixture::with(&sample_deliveries(1));
-    std::thread::scope(|threads| {
-        let second = threads.spawn(|| fixture.start().1);
-        // Wait until both have the old lock file open.
-        while open_files_named(&fixture.path().with_extension("lock")) < 2 {
-            std::thread::yield_now();
-        }
-        fs::remove_dir_all(fixture.path().parent().unwrap()).unwrap();
-        first.flush().unwrap();
-        accept(&mut first, 2, &sample_deliveries(2)[1]).unwrap();
-        assert!(!second.is_finished());
-        drop(first);
-        assert_eq!(numbers(&second.join().unwrap()), [1, 2]);
-    });
-}
-
-/// Returns how often this process has a file open.
-fn open_files_named(path: &Path) -> usize {
-    let open = fs::read_dir("/proc/self/fd").unwrap();
-    let links = open.filter_map(|entry| fs::read_link(entry.ok()?.path()).ok());
-    links.filter(|link| link == path).count()
-}
-
-#[test]
-fn another_writers_journal_in_a_recreated_directory_is_not_overwritten() {
-    let (fixture, mut first) = Fixture::with(&sample_deliveries(1));
-    fs::remove_dir_all(fixture.path().parent().unwrap()).unwrap();
-    let (mut second, _) = fixture.start();
-    accept(&mut second, 7, &sample_deliveries(2)[1]).unwrap();
-    let error = first.flush().unwrap_err();
-    assert!(matches!(error, JournalError::Taken { .. }), "{error}");
-    let theirs = fixture.bytes();
-    drop(second);
-    first.flush().unwrap();
-    assert_eq!(
-        fs::read(fixture.path().with_extension("unread")).unwrap(),
-        theirs
-    );
-    drop(first);
-    assert_eq!(numbers(&fixture.start().1), [1]);
-}
-
-#[test]
 fn a_sensitive_change_is_stored_once_there_is_a_key() {
     let fixture = Fixture::new();
     let keys = status_store::Publisher::new(None);
@@ -461,23 +401,6 @@ fn a_summary_counts_unsettled_writes_without_the_key_or_changing_the_file() {
     assert_eq!(fixture.bytes(), before);
     let none = FileStore::summary(&fixture.folder.path().join("nothing")).unwrap();
     assert_eq!(none, Summary::default());
-}
-
-#[test]
-fn an_unknown_format_version_is_not_replayed() {
-    let (fixture, journal) = Fixture::with(&sample_deliveries(1));
-    drop(journal);
-    let text = String::from_utf8_lossy(&fixture.bytes()).into_owned();
-    assert!(text.contains("\"version\":1"));
-    let mut bytes = Vec::new();
-    let header = format!(
-        "{{\"version\":2,\"owner\":{}}}",
-        serde_json::to_string(&owner("one")).unwrap()
-    );
-    frame::put(&mut bytes, &[&[1], header.as_bytes()].concat());
-    fs::write(fixture.path(), bytes).unwrap();
-    let (_, recovered) = fixture.start();
-    assert!(recovered.losses[0].contains("format 2"), "{recovered:?}");
 }
 
 #[test]
@@ -560,69 +483,4 @@ fn the_journal_file_is_readable_only_by_its_owner() {
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&fixture.path()), 0o600);
     assert_eq!(mode(fixture.path().parent().unwrap()), 0o700);
-}
-
-/// The operator wrote these files, with an edit's base commit, added fields, replaced texts and reorders. Never edit them.
-#[test]
-fn later_fields_of_format_1_are_read_whole() {
-    assert_read_whole(include_bytes!("with-later-fields.journal"), 3);
-    assert_read_whole(include_bytes!("with-reorder.journal"), 1);
-}
-
-fn assert_read_whole(bytes: &[u8], changes: usize) {
-    let frames = frame::read(bytes).frames;
-    assert_eq!(frames.len(), 1 + changes);
-    for frame in frames.into_iter().skip(1) {
-        let record = &bytes[frame.record];
-        let entry::Record::Accepted(read) = entry::decode(record, None) else {
-            panic!("unreadable: {}", String::from_utf8_lossy(record));
-        };
-        let mut stored: serde_json::Value = serde_json::from_slice(&record[1..]).unwrap();
-        if let Some(object) = stored.pointer_mut("/delivery/change/Upsert/object") {
-            move_old_values(object);
-        }
-        assert_eq!(serde_json::json!(read), stored);
-    }
-}
-
-/// Moves what an earlier release kept in `replaced` and `write` to where an edit has it.
-fn move_old_values(object: &mut serde_json::Value) {
-    use serde_json::{Value, json};
-
-    let replaced = object
-        .as_object_mut()
-        .and_then(|object| object.remove("replaced"));
-    let replaced = replaced
-        .as_ref()
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let replaced =
-        replaced.map(|old| json!({"field": old["field"], "old": {"Applied": old["value"]}}));
-
-    let mut take = |key: &str| {
-        let taken = object["write"]
-            .as_object_mut()
-            .and_then(|write| write.remove(key));
-        taken
-            .as_ref()
-            .and_then(Value::as_array)
-            .cloned()
-            .unwrap_or_default()
-    };
-    let texts = take("texts")
-        .into_iter()
-        .map(|text| json!({"field": text["field"], "old": {"Value": text["value"]}}));
-    let added = take("added")
-        .into_iter()
-        .map(|field| json!({"field": field, "old": "Absent"}));
-
-    for (key, items) in [
-        ("old", replaced.chain(texts).chain(added).collect()),
-        ("reorders", take("reorders")),
-    ] {
-        if !items.is_empty() {
-            object[key] = items.into();
-        }
-    }
 }
