@@ -1,28 +1,27 @@
 //! The folder index, updated incrementally from commit to commit.
 
-use std::collections::hash_map::Entry;
+mod identities;
+mod ignore_rules;
+
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use model::{
-    Content, FileChange, FileEntry, FileTree, Files, FolderPath, ReadError, Refusal, RepoPath,
-};
+use kustomize::{Cache, Layout, Render, layout};
+use model::ignore::IgnoreRules;
+use model::{FileChange, FileTree, Files, FolderPath, ReadError, Refusal, RepoPath};
+use yaml::position::Position;
 
 use super::appliers::Appliers;
 use super::builds::{BuildContext, Builds, Made};
 use super::document::{Claim, Document, Join, Joining};
-use super::issue::invalid_rules;
 use super::packages::Packages;
 use super::prepared::{Prepared, PreparedQueue, read_file};
 use super::recipients::RecipientIndex;
-use super::role::{Part, cannot_be_hidden, is_kustomization};
+use super::role::{Part, is_kustomization};
 use super::scan::ScannedFile;
 use super::texts::Texts;
 use super::usage::Usage;
 use crate::plan::FolderFacts;
-use kustomize::{Cache, Layout, Render, layout};
-use model::ignore::IgnoreRules;
-use yaml::position::Position;
 
 /// The file with the ignore rules.
 pub(super) const RULES: &str = ".gittargetignore";
@@ -293,63 +292,11 @@ impl Folder {
         Ok(())
     }
 
-    /// Whether the file has the ignore rules, which give every other file its role.
-    fn holds_rules(&self, path: &RepoPath) -> bool {
-        self.path.strip(path) == Some(RULES)
-    }
-
-    /// Takes the files that new ignore rules or other appliers hide or show.
-    fn take_toggled(
-        &mut self,
-        tree: FileTree<'_>,
-        prepared: &mut PreparedQueue<'_>,
-    ) -> Result<(), ReadError> {
-        let mut toggled = tree
-            .files
-            .changes_since_below(&Files::default(), &self.path);
-        toggled.retain(|FileChange { path, .. }| {
-            self.is_indexed(path) != self.scanned.contains_key(path)
-        });
-        self.take(tree, toggled, prepared)
-    }
-
     pub(super) fn is_indexed(&self, file: &RepoPath) -> bool {
         self.path
             .strip(file)
             .is_some_and(|below| !self.is_hidden(below))
             && self.is_covered(file)
-    }
-
-    fn read_rules(&mut self, tree: FileTree<'_>) -> Result<(), ReadError> {
-        self.rules = IgnoreRules::default();
-        self.rule_issues.clear();
-        let Ok(path) = self.path.join(RULES) else {
-            return Ok(());
-        };
-        let Some(FileEntry::Regular { content, .. }) = tree.files.get(&path) else {
-            return Ok(());
-        };
-        let Content::Bytes(bytes) = tree.contents.read(content)? else {
-            return Ok(());
-        };
-        match IgnoreRules::parse(&String::from_utf8_lossy(&bytes)) {
-            Ok(rules) => self.rules = rules,
-            Err(problems) => {
-                let issues = problems.into_iter().map(|one| invalid_rules(&path, one));
-                self.rule_issues = issues.collect();
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether the rules ignore a file. Everything in an ignored directory is ignored; elsewhere, some names cannot be.
-    pub(super) fn is_hidden(&self, below: &str) -> bool {
-        let name = below.rsplit('/').next().unwrap_or(below);
-        if cannot_be_hidden(name) {
-            let folder = below.rsplit_once('/').map(|(folder, _)| folder);
-            return folder.is_some_and(|folder| self.rules.is_ignored(folder, true));
-        }
-        self.rules.is_ignored(below, false)
     }
 
     pub(super) fn clear(&mut self) {
@@ -433,125 +380,6 @@ impl Folder {
             }
         }
         self.detach(&mut file);
-    }
-
-    /// Adds a file's documents to the index, according to how the builds use the file.
-    fn attach(&mut self, file: &mut ScannedFile) {
-        if file.part == Part::Input {
-            return;
-        }
-        self.facts.files += usize::from(!file.documents.is_empty());
-        for document in &mut file.documents {
-            if file.part == Part::Alone {
-                let claim = self
-                    .joining
-                    .join(document, &self.appliers.naming(&document.path));
-                self.claim(claim, document);
-            }
-            self.facts.add(document);
-        }
-    }
-
-    /// Reverses [`attach`](Self::attach).
-    fn detach(&mut self, file: &mut ScannedFile) {
-        if file.part == Part::Input {
-            return;
-        }
-        self.facts.files -= usize::from(!file.documents.is_empty());
-        for document in &mut file.documents {
-            self.facts.subtract(document);
-            if file.part == Part::Alone {
-                let claim = self
-                    .joining
-                    .join(document, &self.appliers.naming(&document.path));
-                self.give_up(claim, document);
-            }
-        }
-    }
-
-    /// Records a document's identity. The first document by path and position owns it.
-    fn claim(&mut self, claim: Claim, document: &Document) {
-        let place = (document.path.clone(), document.position());
-        if matches!(document.join, Join::NoNamespace | Join::NoObject) {
-            let places = self.unresolved.entry(Arc::clone(document.name()));
-            places.or_default().insert(place.clone());
-        }
-        match self.claims.entry(claim) {
-            Entry::Vacant(vacant) => {
-                vacant.insert(Claimants::One(place));
-            }
-            Entry::Occupied(mut occupied) => {
-                self.disputed.insert(occupied.key().clone());
-                let mut places = match occupied.get_mut() {
-                    Claimants::One(other) => BTreeSet::from([other.clone()]),
-                    Claimants::Several(places) => std::mem::take(places),
-                };
-                places.insert(place);
-                occupied.insert(Claimants::Several(places));
-            }
-        }
-    }
-
-    fn give_up(&mut self, claim: Claim, document: &Document) {
-        if let Some(places) = self.unresolved.get_mut(document.name()) {
-            places.remove(&(document.path.clone(), document.position()));
-            if places.is_empty() {
-                self.unresolved.remove(document.name());
-            }
-        }
-        let Entry::Occupied(mut occupied) = self.claims.entry(claim) else {
-            return;
-        };
-        let Claimants::Several(places) = occupied.get_mut() else {
-            occupied.remove();
-            return;
-        };
-        places.remove(&(document.path.clone(), document.position()));
-        let left = (places.len() < 2).then(|| places.pop_first()).flatten();
-        if let Some(place) = left {
-            self.disputed.remove(occupied.key());
-            occupied.insert(Claimants::One(place));
-        }
-    }
-
-    /// Whether every document would match the same object as now. The catalog changes with each CRD in the cluster, but
-    /// few of those kinds are in the folder.
-    pub(super) fn joins_alike(&self, joining: &Joining) -> bool {
-        if self.joining.namespace != joining.namespace {
-            return false;
-        }
-        let (old, new) = (&self.joining.catalog, &joining.catalog);
-        if Arc::ptr_eq(old, new) {
-            return true;
-        }
-        let changed: BTreeSet<&str> = old.kinds_unlike(new).chain(new.kinds_unlike(old)).collect();
-        // The kind of each document is among the texts; a build also makes objects that have no document here.
-        let mut built = self.renders().flat_map(|(_, render)| &render.objects);
-        changed.is_empty()
-            || !(changed.iter().any(|kind| self.texts.contains(kind))
-                || built.any(|object| changed.contains(object.id.kind.as_str())))
-    }
-
-    /// Joins every document again, without reading a file.
-    fn join_all(&mut self) {
-        self.claims.clear();
-        self.disputed.clear();
-        self.unresolved.clear();
-        self.facts = FolderFacts::default();
-        self.builds.join_all(&self.joining);
-        let mut scanned = std::mem::take(&mut self.scanned);
-        let joins = self.builds.joins();
-        for file in scanned.values_mut().filter(|file| file.part == Part::Built) {
-            for document in &mut file.documents {
-                let join = joins.get(&(&document.path, document.position())).copied();
-                document.join = join.cloned().unwrap_or(Join::NoObject);
-            }
-        }
-        drop(joins);
-        for file in scanned.values_mut() {
-            self.attach(file);
-        }
-        self.scanned = scanned;
     }
 
     /// Returns every document, by path and position.
