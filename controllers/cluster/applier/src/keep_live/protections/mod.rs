@@ -5,10 +5,12 @@
 //! objects that it concerns, and collects the effects. What a protected edit does to a write is `model::keep_live`.
 
 mod edit;
+mod fetches;
 mod object;
 #[cfg(test)]
 mod properties;
 mod stored;
+mod target;
 #[cfg(test)]
 mod tests;
 
@@ -25,14 +27,14 @@ use serde_json::Value;
 use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, Row, RowKey};
 use writer::effect::LiveReference;
 
-pub(super) use self::edit::Listing;
 use self::edit::{Edit, Stage};
+pub(super) use self::fetches::FetchOrder;
+use self::fetches::fetch_orders;
 use self::object::{Object, SETTLE_TIME};
+
+pub(super) use self::edit::Listing;
 pub(super) use self::stored::Encoded;
 
-/// How often an applier with protected objects is read, and how much each further one of a target adds at least.
-const READ_INTERVAL: Millis = 5_000;
-const READ_SPACING: Millis = 100;
 /// The shortest time between two reads of a pull request that kept writes cause.
 const REFRESH_INTERVAL: Millis = 5_000;
 
@@ -92,20 +94,6 @@ pub(super) struct History {
     /// Some revisions that have it, and the newest of them.
     pub(super) later: BTreeSet<CommitId>,
     pub(super) tip: CommitId,
-}
-
-/// A commit to get to an applier.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct FetchOrder {
-    pub(super) applier: ApplierOwner,
-    pub(super) commit: CommitId,
-    /// Revisions that are known to lack it.
-    pub(super) earlier: BTreeSet<CommitId>,
-    pub(super) values_files: BTreeSet<RepoPath>,
-    /// It stands for every commit that had landed by then.
-    pub(super) landed_at: Millis,
-    /// Whether it skips the interval between requests, because a release is half deployed without it.
-    pub(super) is_urgent: bool,
 }
 
 /// Something to do for a target.
@@ -472,144 +460,5 @@ impl Protections {
         let edits = objects.flat_map(|(_, object)| &mut object.edits);
         let landed = edits.filter_map(Edit::landed_mut);
         landed.filter(|it| it.at <= order.landed_at).collect()
-    }
-}
-
-impl Target {
-    fn objects_of(
-        &mut self,
-        applier: &ApplierOwner,
-    ) -> std::vec::IntoIter<(&ResourceId, &mut Object)> {
-        let objects = self.objects.iter_mut();
-        Vec::from_iter(objects.filter(|(_, it)| it.applier.as_ref() == Some(applier))).into_iter()
-    }
-
-    fn advance(&mut self, now: Millis) -> Vec<Job> {
-        let (mut jobs, mut commits) = (Vec::new(), BTreeSet::new());
-        for (id, object) in &mut self.objects {
-            let has_expired = object.advance(now, self.timeout);
-            object
-                .notices
-                .extend(has_expired.then_some(Notice::Expired));
-            for notice in std::mem::take(&mut object.notices) {
-                let live = LiveReference {
-                    served: Arc::clone(&object.served),
-                    uid: object.uid.clone(),
-                };
-                jobs.push(Job::Notify(notice, id.clone(), live));
-            }
-            for edit in &mut object.edits {
-                if let Stage::Pushed {
-                    commit,
-                    is_merged,
-                    is_being_read: is_being_read @ false,
-                } = &mut edit.stage
-                {
-                    *is_being_read = true;
-                    if commits.insert(commit.id.clone()) {
-                        jobs.push(Job::ReadHistory {
-                            commit: commit.id.clone(),
-                            is_merged: *is_merged,
-                        });
-                    }
-                }
-            }
-        }
-        self.objects.retain(|_, object| {
-            !object.edits.is_empty() || (object.repair.is_some() && object.applier.is_some())
-        });
-
-        jobs.extend(self.due_reads(now).into_iter().map(Job::ReadApplier));
-        if self.needs_refresh && self.next_refresh <= now {
-            (self.needs_refresh, self.next_refresh) = (false, now + REFRESH_INTERVAL);
-            jobs.push(Job::ReadPullRequest);
-        }
-        jobs
-    }
-
-    fn due_reads(&mut self, now: Millis) -> Vec<ApplierOwner> {
-        let objects = self.objects.values();
-        let followed =
-            objects.filter(|it| it.is_unfinished() || it.awaits_release() || it.repair.is_some());
-        let followed = BTreeSet::from_iter(followed.filter_map(|it| it.applier.as_ref()));
-        self.reads.retain(|applier, _| followed.contains(applier));
-
-        let interval = READ_INTERVAL.max(READ_SPACING * followed.len() as Millis);
-        let is_due =
-            |applier: &&ApplierOwner| self.reads.get(applier).is_none_or(|due| *due <= now);
-        let due = Vec::from_iter(followed.into_iter().filter(is_due).cloned());
-        self.reads
-            .extend(due.iter().map(|it| (it.clone(), now + interval)));
-        due
-    }
-}
-
-/// Returns an order for each applier of the chosen commits.
-fn fetch_orders<'a>(
-    objects: impl Iterator<Item = &'a Object>,
-    is_chosen: impl Fn(&edit::Landed) -> bool,
-) -> Vec<FetchOrder> {
-    let mut orders = BTreeMap::new();
-    for object in objects {
-        let landed = object.edits.iter().filter_map(Edit::landed);
-        for (applier, landed) in object
-            .applier
-            .iter()
-            .cycle()
-            .zip(landed.filter(|it| is_chosen(it)))
-        {
-            let order = FetchOrder {
-                applier: applier.clone(),
-                commit: landed.tip.clone(),
-                earlier: landed.lacking.clone(),
-                values_files: BTreeSet::from_iter(landed.commit.values_file.clone()),
-                landed_at: landed.at,
-                is_urgent: false,
-            };
-            let order = order.joined(orders.remove(applier));
-            orders.insert(applier, order);
-        }
-    }
-    orders.into_values().collect()
-}
-
-impl FetchOrder {
-    /// Returns an order for each applier that has deployed one of the removed overrides.
-    pub(super) fn after_cleanup(
-        commit: &CommitId,
-        overrides: &[model::overrides::Override],
-        now: Millis,
-    ) -> Vec<Self> {
-        let mut appliers: BTreeMap<&ApplierOwner, BTreeSet<RepoPath>> = BTreeMap::new();
-        for removed in overrides {
-            // Git need not give the namespace of a HelmRelease.
-            let is_named = |it: &&ApplierOwner| !matches!(it, ApplierOwner::HelmRelease { namespace, .. } if namespace.is_empty());
-            let release = removed.release.as_ref().filter(is_named);
-            if let Some(applier) = release.or(removed.applier.as_ref()) {
-                let values_file = release.map(|_| removed.file.clone());
-                appliers.entry(applier).or_default().extend(values_file);
-            }
-        }
-        let orders = appliers.into_iter().map(|(applier, values_files)| Self {
-            applier: applier.clone(),
-            commit: commit.clone(),
-            earlier: BTreeSet::new(),
-            values_files,
-            landed_at: now,
-            is_urgent: true,
-        });
-        orders.collect()
-    }
-
-    /// Returns one order for the commits of both.
-    pub(super) fn joined(self, other: Option<Self>) -> Self {
-        let Some(other) = other else { return self };
-        let (earlier, mut later) = match other.landed_at <= self.landed_at {
-            true => (other, self),
-            false => (self, other),
-        };
-        later.values_files.extend(earlier.values_files);
-        later.is_urgent |= earlier.is_urgent;
-        later
     }
 }

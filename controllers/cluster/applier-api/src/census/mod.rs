@@ -1,18 +1,23 @@
 //! Lists the Kustomizations, Applications, their generators and the HelmReleases of a cluster.
 
+mod contents;
+mod name;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use deployed::spec::argocd::{Application, ValuesFile};
 use deployed::spec::flux::Kustomization;
 use deployed::{Deployment, FluxSource};
 use model::live_appliers::{ChartRelease, Parameters};
-use model::observation::{Inventory, Reading};
+use model::observation::Reading;
 use model::{Applier, ApplierKind, ApplierOwner, FolderPath, resource_set_of};
 use serde_json::Value;
 
+pub use self::contents::{Contents, Deployed};
+pub use self::name::Name;
 use crate::client::{
     APPLICATION, APPLICATION_SET, Api, ApiError, HELM_RELEASE, KUSTOMIZATION, RESOURCE_SET,
-    Reference, Resource, items, text,
+    Reference, items, text,
 };
 use crate::deployments::source_of;
 use crate::describe;
@@ -63,42 +68,6 @@ pub struct Shape {
     /// Whether the field manager of an applier or of a generator has its source, path and destination.
     pub has_applied_source: bool,
     pub contents: Contents,
-}
-
-/// What an inventory has.
-#[derive(Default, PartialEq)]
-pub struct Contents {
-    pub has_objects: bool,
-    /// Appliers and generators.
-    pub children: BTreeSet<Name>,
-    /// Those of them that Argo CD has found equal to their documents.
-    pub synced: BTreeSet<Name>,
-    pub namespaces: BTreeSet<String>,
-    /// The group and kind of the namespaced objects.
-    pub kinds: BTreeSet<(String, String)>,
-    /// The number of objects of each kind and namespace.
-    pub counts: BTreeMap<Deployed, usize>,
-    /// The namespace and name of its OCIRepositories.
-    pub oci_repositories: BTreeSet<(String, String)>,
-    /// Its HelmReleases.
-    pub releases: BTreeSet<Name>,
-}
-
-/// The objects of one kind in one namespace of an inventory.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Deployed {
-    pub group: String,
-    pub kind: String,
-    /// Empty for a cluster-scoped kind.
-    pub namespace: String,
-}
-
-/// Names an applier, a generator or a HelmRelease.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Name {
-    pub kind: &'static str,
-    pub namespace: String,
-    pub name: String,
 }
 
 pub(crate) const OCI_REPOSITORY: &str = "OCIRepository";
@@ -390,106 +359,6 @@ impl Unresolved {
         }
         self.listed
     }
-}
-
-impl Contents {
-    fn of(inventory: Option<&Inventory>, applier: &Value) -> Self {
-        let mut contents = Self::default();
-        for [group, kind, namespace, name] in inventory.into_iter().flat_map(Inventory::objects) {
-            contents.has_objects = true;
-            let deployed = Deployed {
-                group: group.to_owned(),
-                kind: kind.to_owned(),
-                namespace: namespace.to_owned(),
-            };
-            if !is_created_namespace(applier, kind, name) {
-                *contents.counts.entry(deployed).or_default() += 1;
-            }
-            if kind == OCI_REPOSITORY {
-                contents
-                    .oci_repositories
-                    .insert((namespace.to_owned(), name.to_owned()));
-            }
-            if (group, kind) == (HELM_RELEASE.group(), HELM_RELEASE.kind) {
-                contents.releases.insert(Name {
-                    kind: HELM_RELEASE.kind,
-                    namespace: namespace.to_owned(),
-                    name: name.to_owned(),
-                });
-            }
-            contents
-                .children
-                .extend(Name::of_child(group, kind, namespace, name));
-            if !namespace.is_empty() {
-                contents.namespaces.insert(namespace.to_owned());
-                contents.kinds.insert((group.to_owned(), kind.to_owned()));
-            }
-        }
-
-        let synced = items(&applier["status"]["resources"])
-            .filter(|resource| resource["status"] == "Synced");
-        contents.synced.extend(synced.filter_map(Name::of_resource));
-        contents
-    }
-}
-
-impl Name {
-    pub(crate) fn of(kind: &'static str, named: &Value) -> Self {
-        let [namespace, name] =
-            ["namespace", "name"].map(|key| text(&named[key]).unwrap_or_default().to_owned());
-        Self {
-            kind,
-            namespace,
-            name,
-        }
-    }
-
-    fn of_resource(resource: &Value) -> Option<Self> {
-        let [group, kind, namespace, name] = ["group", "kind", "namespace", "name"]
-            .map(|key| text(&resource[key]).unwrap_or_default());
-        Self::of_child(group, kind, namespace, name)
-    }
-
-    pub(crate) fn of_child(group: &str, kind: &str, namespace: &str, name: &str) -> Option<Self> {
-        let is_named = |resource: &&Resource| (resource.group(), resource.kind) == (group, kind);
-        Some(Self {
-            kind: [KUSTOMIZATION, APPLICATION, APPLICATION_SET, RESOURCE_SET]
-                .iter()
-                .find(is_named)?
-                .kind,
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-        })
-    }
-
-    /// Returns `NAMESPACE/NAME`, as `spec.appliers.roots` has it.
-    pub fn key(&self) -> String {
-        format!("{}/{}", self.namespace, self.name)
-    }
-}
-
-impl From<&Applier> for Name {
-    fn from(applier: &Applier) -> Self {
-        Self {
-            kind: applier.kind.applier_kind(),
-            namespace: applier.namespace.clone(),
-            name: applier.name.clone(),
-        }
-    }
-}
-
-impl std::fmt::Display for Name {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} {}", self.kind, self.key())
-    }
-}
-
-/// Argo CD's `CreateNamespace` puts a Namespace without a document into a sync's result, and not into the comparison.
-fn is_created_namespace(applier: &Value, kind: &str, name: &str) -> bool {
-    let is_compared = |resource: &Value| resource["kind"] == kind && resource["name"] == name;
-    kind == "Namespace"
-        && applier["kind"] == APPLICATION.kind
-        && !items(&applier["status"]["resources"]).any(is_compared)
 }
 
 pub(crate) fn local_release(object: &Value) -> Option<(Name, Contents)> {

@@ -1,0 +1,364 @@
+//! The rules, on one ConfigMap with one key.
+
+mod helm_releases;
+mod world;
+
+use applier_api::client::{APPLICATION, HELM_RELEASE, KUSTOMIZATION};
+use applier_api::run::{Failure, Objects};
+use model::keep_live::Requester;
+use model::{FieldPath, Namespace, ObjectName, TypeId};
+use serde_json::json;
+use status_store::change_log::ProposalState;
+
+pub(super) use self::world::World;
+use super::*;
+
+pub(super) const TIMEOUT: Millis = 600_000;
+/// What the release of this format has stored: an edit at each stage.
+const FORMAT_1: &str = include_str!("../../../../tests/fixtures/protections-1.json");
+
+pub(super) fn commit(number: u64) -> CommitId {
+    CommitId::new(format!("{:040x}", number + 1)).unwrap()
+}
+
+fn namespace() -> Namespace {
+    Namespace::new("shop").unwrap()
+}
+
+fn target() -> TargetKey {
+    TargetKey::new(namespace(), ObjectName::new("platform").unwrap())
+}
+
+fn branch() -> GitBranchKey {
+    GitBranchKey::new(namespace(), ObjectName::new("live").unwrap())
+}
+
+fn id() -> ResourceId {
+    ResourceId {
+        type_id: TypeId::new("", "configmaps"),
+        namespace: Some(namespace()),
+        name: ObjectName::new("settings").unwrap(),
+    }
+}
+
+fn served() -> Arc<ServedType> {
+    Arc::new(ServedType {
+        type_id: id().type_id,
+        version: "v1".to_owned(),
+        kind: "ConfigMap".to_owned(),
+        namespaced: true,
+        sensitive: false,
+    })
+}
+
+#[test]
+fn a_stale_revision_that_a_shallow_clone_does_not_know_ends_no_protection() {
+    let mut world = World::beside_flux();
+    world.start_unseen(1);
+    let edit = world.edit("fix");
+    world.report_commit(edit, 4, None);
+    world.land(4, 3..4, 4);
+    world.read();
+    assert_eq!(world.apply("old"), "fix");
+
+    world.start(5);
+    assert_eq!(world.apply("old"), "old");
+}
+
+#[test]
+fn an_edit_is_kept_until_a_run_has_its_commit() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.start(1);
+    assert_eq!(world.apply("old"), "fix");
+
+    world.push(&[edit], 2);
+    world.start(1);
+    assert_eq!(world.apply("old"), "fix");
+
+    // Its revert arrives in the same fetch.
+    world.start(3);
+    assert_eq!(world.apply("old"), "old");
+    world.read();
+    assert_eq!(
+        (world.take_requests(), world.notices()),
+        (vec![], vec![Notice::Reverted])
+    );
+}
+
+#[test]
+fn a_colleagues_value_wins_and_the_unpushed_edit_yields() {
+    let mut world = World::beside_flux();
+    world.edit("fix");
+    assert_eq!(world.apply("release"), "release");
+    assert!(world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
+    assert_eq!(world.liveness(), [Liveness::Reverted]);
+
+    assert_eq!(world.apply("old"), "old");
+    world.edit("second fix");
+    assert_eq!(world.apply("old"), "second fix");
+}
+
+#[test]
+fn an_unpushed_edit_also_yields_to_a_value_that_follows_its_revert() {
+    let mut world = World::beside_flux();
+    world.edit("fix");
+    world.apply("old");
+    world.pass(TIMEOUT);
+    world.apply("old");
+    world.apply("release");
+    assert!(world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
+}
+
+#[test]
+fn a_repeated_fix_is_protected_until_the_review_of_the_first_one_ends() {
+    let mut world = World::beside_flux();
+    let first = world.edit("fix");
+    world.propose(first, 1);
+    world.apply("old");
+    world.pass(TIMEOUT);
+    assert_eq!(world.apply("old"), "old");
+
+    let again = world.edit("fix");
+    world.report(again, Outcome::Unchanged);
+    assert_eq!(world.apply("old"), "fix");
+    world.end_pull_request(ProposalState::Withdrawn);
+    assert_eq!(world.apply("old"), "old");
+}
+
+#[test]
+fn a_reverted_edit_is_reported_until_its_commit_brings_it_back() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.apply("old");
+    world.pass(TIMEOUT);
+    world.read();
+    assert_eq!(world.take_requests(), [false]);
+    assert_eq!(world.apply("old"), "old");
+    assert_eq!(world.notices(), [Notice::Expired, Notice::Reverted]);
+    assert!(!world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
+
+    world.push(&[edit], 1);
+    assert_eq!(world.liveness(), [Liveness::Reverted]);
+    world.start(1);
+    world.apply("fix");
+    assert_eq!(world.liveness(), []);
+    world.pass(3_600_000);
+    assert!(world.protections.is_idle());
+}
+
+#[test]
+fn neither_an_edit_nor_a_restart_moves_the_deadline() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.propose(edit, 100);
+    let deadline = world.now + TIMEOUT;
+    world.apply("old");
+
+    world.pass(TIMEOUT / 2);
+    world.restart();
+    let edit = world.edit("second fix");
+    world.propose(edit, 101);
+    assert_eq!(world.apply("old"), "second fix");
+    assert_eq!(world.liveness(), [Liveness::KeptUntil(deadline); 2]);
+
+    world.pass(TIMEOUT / 2);
+    world.edit("third fix");
+    assert_eq!(world.apply("old"), "old");
+    world.edit("fourth fix");
+    assert_eq!(world.apply("old"), "fourth fix");
+}
+
+#[test]
+fn a_revert_after_an_unseen_merge_gets_another_run() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.propose(edit, 100);
+    world.start(3);
+    assert_eq!(world.apply("old"), "fix");
+    assert!(world.effects.contains(&Effect::Job(Job::ReadPullRequest)));
+
+    world.end_pull_request(ProposalState::Merged);
+    world.land(100, 0..1, 3);
+    world.read();
+    assert_eq!(
+        (world.take_requests(), world.notices()),
+        (vec![false], vec![Notice::RollbackDelayed])
+    );
+    assert_eq!(world.apply("old"), "old");
+}
+
+#[test]
+fn after_a_merge_the_revision_from_before_it_still_lacks_the_edit() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.propose(edit, 100);
+    world.start(2);
+    world.end_pull_request(ProposalState::Merged);
+    world.land(100, 0..1, 3);
+
+    world.start(2);
+    assert_eq!(world.apply("old"), "fix");
+}
+
+#[test]
+fn an_edit_without_a_commit_gets_a_run_only_if_it_was_kept_or_rejected_by_a_reviewer() {
+    for (was_kept, is_closed, expected) in [(false, false, 0), (true, false, 1), (false, true, 1)] {
+        let mut world = World::beside_flux();
+        let edit = world.edit("fix");
+        if was_kept {
+            world.apply("old");
+        }
+        if is_closed {
+            world.propose(edit, 100);
+            world.end_pull_request(ProposalState::Withdrawn);
+        } else {
+            world.report(edit, Outcome::Refused);
+        }
+        world.read();
+        assert_eq!(world.take_requests().len(), expected);
+        assert_eq!(world.apply("old"), "old");
+    }
+}
+
+#[test]
+fn a_write_that_was_never_stored_changes_nothing() {
+    let mut world = World::beside_flux();
+    world.edit("fix");
+    world.review("rejected");
+    assert_eq!(world.apply("old"), "fix");
+    world.edit("second fix");
+    assert_eq!(world.apply("old"), "second fix");
+    assert_eq!(world.notices(), []);
+}
+
+#[test]
+fn a_run_that_fails_on_a_kept_field_ends_its_protection() {
+    let mut world = World::beside_flux();
+    world.failure = Some(Failure::Kustomization(
+        "ConfigMap/shop/settings dry-run failed".to_owned(),
+    ));
+    world.edit("fix");
+    world.read();
+    assert_eq!(world.apply("old"), "fix");
+
+    world.read();
+    world.read();
+    assert_eq!(
+        (world.take_requests(), world.notices()),
+        (vec![false], vec![Notice::RunFailed])
+    );
+    assert_eq!(world.apply("old"), "old");
+}
+
+#[test]
+fn an_unpushed_edit_ends_unless_the_next_branch_writer_reports_it() {
+    for (is_recovered, expected) in [(true, "fix"), (false, "old")] {
+        let mut world = World::beside_flux();
+        let edit = world.edit("fix");
+        world.report(edit, Outcome::Interrupted);
+        world.restart();
+        if is_recovered {
+            world.report(edit, Outcome::Pending);
+        }
+        world.pass(object::RECOVERY_TIMEOUT);
+        assert_eq!(world.apply("old"), expected);
+    }
+}
+
+#[test]
+fn a_repeated_report_after_a_restart_ends_nothing() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.restart();
+    world.report(edit, Outcome::Pending);
+    world.writer += 1;
+    world.report(edit, Outcome::Pending);
+    world.report(edit, Outcome::Ignored);
+    assert_eq!(world.apply("old"), "fix");
+}
+
+#[test]
+fn a_colleagues_commit_wins_with_a_value_that_is_only_proposed() {
+    let mut world = World::beside_flux();
+    for (number, value) in [(100, "first fix"), (101, "second fix")] {
+        let edit = world.edit(value);
+        world.propose(edit, number);
+    }
+    assert_eq!(world.apply("first fix"), "first fix");
+}
+
+#[test]
+fn a_rollback_of_a_deployed_edit_is_reported_for_good() {
+    let mut world = World::beside_flux();
+    let edit = world.edit("fix");
+    world.push(&[edit], 1);
+    world.start(1);
+    world.finish_fetch();
+
+    world.start(2);
+    world.apply("old");
+    assert_eq!(
+        (world.liveness(), world.notices()),
+        (vec![Liveness::Reverted], vec![Notice::Reverted])
+    );
+    world.edit("second fix");
+    assert!(
+        !world
+            .protections
+            .liveness(world.now)
+            .contains_key(&(target(), (1, edit)))
+    );
+}
+
+#[test]
+fn a_rollback_of_the_last_edit_does_not_report_the_earlier_ones() {
+    let mut world = World::beside_flux();
+    for (number, value) in [(1, "first"), (2, "second"), (3, "third")] {
+        let edit = world.edit(value);
+        world.push(&[edit], number);
+        world.start(number);
+        world.finish_fetch();
+    }
+
+    world.start(4);
+    world.apply("second");
+    let liveness = world.liveness();
+    let reverted = liveness.iter().filter(|it| **it == Liveness::Reverted);
+    assert_eq!(reverted.count(), 1, "{liveness:?}");
+}
+
+#[test]
+fn many_edits_still_stand_against_the_first_value() {
+    let mut world = World::beside_flux();
+    for count in 0..100 {
+        world.edit(&count.to_string());
+    }
+    assert_eq!(world.apply("old"), "99");
+    assert!(world.protections.encode().bytes.len() < 16 << 10);
+}
+
+#[test]
+fn format_1_is_read_whole() {
+    let mut world = World::beside_flux();
+    world
+        .protections
+        .restore(world.now, FORMAT_1.as_bytes())
+        .unwrap();
+    let mut stored: Value = serde_json::from_str(FORMAT_1).unwrap();
+    let edits = &mut stored["objects"][0]["object"]["edits"];
+    let until = world.now + object::RECOVERY_TIMEOUT;
+    edits[3]["stage"]["Pending"]["until"] = until.into();
+    edits[4]["stage"]["Reviewed"]["until"] = until.into();
+
+    let written: Value = serde_json::from_slice(&world.protections.encode().bytes).unwrap();
+    assert_eq!(written, stored);
+    world.value = "pending".to_owned();
+    assert_eq!(world.apply("old"), "pending");
+    assert!(
+        world
+            .protections
+            .restore(0, br#"{"version":2,"objects":[]}"#)
+            .is_err()
+    );
+}
