@@ -4,8 +4,10 @@ mod edit_records;
 mod leaving;
 mod local_stores;
 mod published;
+mod restarts;
 mod shutdown;
 mod sources;
+mod targets;
 #[cfg(test)]
 mod tests;
 
@@ -15,10 +17,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{GitBranchKey, KubeProviderKey, TargetKey};
-use source::TargetDeclaration;
 use status_store::DirectoryWriter;
 use tokio::sync::mpsc;
-use tokio::task::{Id, JoinError, JoinSet};
+use tokio::task::{Id, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use writer::journal::{Backup, ExternalJournals, JournalKey};
@@ -26,9 +27,9 @@ use writer::record::Recorder;
 use writer::{BranchMessage, Clock, Occurrence};
 
 use crate::order::{
-    BranchOrder, BranchSigning, BranchWriter, Command, MirrorOrder, SourceOrder, SupervisorHandle,
+    BranchOrder, BranchSigning, BranchWriter, Command, SourceOrder, SupervisorHandle,
 };
-use crate::placement::{Due, Incarnation, Placements};
+use crate::placement::{Incarnation, Placements};
 use crate::restarts::{ActorKey, Restarts};
 use crate::workers::{BranchSlot, Lookups, SourceSlot, enlist_branch, enlist_source};
 
@@ -415,212 +416,6 @@ impl Supervisor {
         self.who.insert(id, ActorKey::Source(key.clone()));
         self.sources.insert(key, slot);
         self.publish_directory();
-    }
-
-    async fn mirror(&mut self, order: MirrorOrder) {
-        self.evict_predecessors(&order).await;
-        self.publish_existence(&order.config.key);
-        let source = order.source.clone();
-        if let Some(before) = self.placements.set(order) {
-            self.take_away(&before).await;
-            self.sync_source(&before.source);
-        }
-        self.sync_source(&source);
-        self.publish_targets();
-    }
-
-    async fn withdraw(&mut self, target: &TargetKey) {
-        self.restores.remove(target);
-        if let Some(before) = self.placements.remove(target) {
-            self.take_away(&before).await;
-            self.sync_source(&before.source);
-        }
-        self.publish_targets();
-    }
-
-    /// A target that was withdrawn earlier has no placement, so its writes are found in the views.
-    async fn evict(&mut self, target: &TargetKey) {
-        let placed = self.placements.get(target);
-        let placed = placed.map(|placement| placement.order.branch.clone());
-        if placed.is_some() {
-            self.withdraw(target).await;
-        }
-        for (key, slot) in &self.branches {
-            let view = slot.view.now();
-            if placed.as_ref() == Some(key)
-                || view.targets.contains_key(target)
-                || view.pending.iter().any(|write| write.target == *target)
-            {
-                let message = BranchMessage::EvictTarget(target.clone());
-                let _gone = slot.handle.notify(message).await;
-            }
-        }
-    }
-
-    /// Removes a target from its previous actors: first the watches, then the folder.
-    async fn take_away(&mut self, order: &MirrorOrder) {
-        let target = &order.config.key;
-        if let Some(slot) = self.sources.get(&order.source) {
-            let _gone = slot.handle.withdraw(target.clone()).await;
-        }
-        if let Some(slot) = self.branches.get(&order.branch) {
-            let _gone = slot
-                .handle
-                .notify(BranchMessage::WithdrawTarget(target.clone()))
-                .await;
-        }
-    }
-
-    /// Sends the messages that are due to branch writers and sources. A target is configured on its branch before any
-    /// watch delivers for it.
-    async fn send_due(&mut self) {
-        let branches = self.branches.iter().filter(|(_, slot)| !slot.retiring);
-        let branches = branches
-            .map(|(key, slot)| (key.clone(), slot.incarnation))
-            .collect();
-        let sources = self
-            .sources
-            .iter()
-            .map(|(key, slot)| (key.clone(), slot.incarnation))
-            .collect();
-        for due in self.placements.due(&branches, &sources) {
-            if self.notify(&due).await {
-                self.placements.done(&due);
-            }
-        }
-    }
-
-    async fn notify(&mut self, due: &Due) -> bool {
-        let Some(placement) = self.placements.get(&due.target) else {
-            return false;
-        };
-        let order = &placement.order;
-        let Some(branch) = self.branches.get(&order.branch) else {
-            return false;
-        };
-        if due.configure.is_some() {
-            // Configuring replays the journal, so the writer must know first what the host has refused.
-            if let Some(request) = self.restores.get(&due.target).cloned() {
-                let restore = BranchMessage::Record(due.target.clone(), request);
-                let _gone = branch.handle.notify(restore).await;
-            }
-            let config = BranchMessage::ConfigureTarget(Box::new(order.config.clone()));
-            if branch.handle.notify(config).await.is_err() {
-                return false;
-            }
-            if let Some(request) = self.restores.remove(&due.target) {
-                let restore = BranchMessage::Record(due.target.clone(), request);
-                let _gone = branch.handle.notify(restore).await;
-            }
-        }
-        match (due.declare, self.sources.get(&order.source)) {
-            (Some(_), Some(source)) => {
-                let may_be_shared = order.appliers.is_some() && order.config.coordination.is_none();
-                let sweeps = order.config.prune == manifests::PruneMode::Always;
-                let declaration = TargetDeclaration {
-                    detection: may_be_shared.then(|| source::Detection::new(sweeps)),
-                    target: due.target.clone(),
-                    uid: order.uid.clone(),
-                    generation: order.generation,
-                    sink: Arc::clone(&branch.sink) as Arc<dyn source::Sink>,
-                    rules: order.rules.clone(),
-                    appliers: source::ApplierSettings {
-                        is_owned: order.config.coordination.is_some(),
-                        capture: Arc::clone(&order.config.capture),
-                        lookup: order.appliers.clone(),
-                    },
-                };
-                source.handle.declare(declaration).await.is_ok()
-            }
-            _ => true,
-        }
-    }
-
-    /// Handles an actor's exit, and restarts it unless it was asked to stop.
-    fn take_end(&mut self, ended: Result<(Id, ()), JoinError>) {
-        let (id, broke_down) = match ended {
-            Ok((id, ())) => (id, None),
-            Err(error) => (error.id(), Some(error)),
-        };
-        let Some(who) = self.who.remove(&id) else {
-            return;
-        };
-        if broke_down.is_some() {
-            tracing::error!(?who, "an actor crashed");
-        }
-        match who {
-            ActorKey::Branch(key) => self.branch_ended(key),
-            ActorKey::Source(key) => self.source_ended(key),
-        }
-    }
-
-    fn branch_ended(&mut self, key: GitBranchKey) {
-        let Some(mut slot) = self.branches.remove(&key) else {
-            return;
-        };
-        // An abandoned Git job must not run concurrently with the next writer's.
-        slot.calls.cancel();
-        self.publish_directory();
-        if !slot.retiring {
-            slot.order.pull_request = slot.proposal.map(|it| it.order());
-            let (again, ran) = (
-                RestartKind::Branch(Box::new(slot.order)),
-                slot.started.elapsed(),
-            );
-            return self.start_later(ActorKey::Branch(key), again, ran);
-        }
-        self.restarts.forget(&ActorKey::Branch(key.clone()));
-        let successor = slot.successor;
-        if successor.as_ref().map(|order| &order.uid) != Some(&slot.order.uid) {
-            self.remove_store(&key, &slot.order.uid);
-        }
-        match successor {
-            Some(successor) => self.start_branch(successor),
-            None => self.lookups.keys.sign(&key, None),
-        }
-    }
-
-    fn source_ended(&mut self, key: KubeProviderKey) {
-        // A source that was replaced or dropped is not in the map under its own incarnation any more.
-        let ended = self
-            .sources
-            .get(&key)
-            .is_some_and(|slot| !slot.view.is_live());
-        if !ended {
-            return;
-        }
-        if let Some(slot) = self.sources.remove(&key) {
-            self.publish_directory();
-            let (again, ran) = (
-                RestartKind::Source(Box::new(slot.order)),
-                slot.started.elapsed(),
-            );
-            self.start_later(ActorKey::Source(key), again, ran);
-        }
-    }
-
-    fn start_later(&mut self, who: ActorKey, what: RestartKind, ran: Duration) {
-        self.restarts.later(who, what, ran, Instant::now());
-    }
-
-    /// A crashed actor is requested again as soon as it leaves the directory; that must not shorten its backoff.
-    fn start_unless_waiting(&mut self, who: &ActorKey, what: RestartKind) {
-        if let Some(what) = self.restarts.replace(who, what) {
-            self.start(what);
-        }
-    }
-
-    fn restart_due(&mut self) {
-        for what in self.restarts.due(Instant::now()) {
-            self.start(what);
-        }
-    }
-
-    fn start(&mut self, what: RestartKind) {
-        match what {
-            RestartKind::Branch(order) => self.start_branch(*order),
-            RestartKind::Source(order) => self.start_source(*order),
-        }
     }
 
     fn new_incarnation(&mut self) -> Incarnation {
