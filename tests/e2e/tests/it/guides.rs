@@ -11,7 +11,7 @@ use testkit::{Access, GitServer, Repository, SshServer, Workbench, wait};
 
 use crate::manual::example;
 
-const CREDENTIALS: &str = include_str!("../../../../docs/guides/credentials.md");
+const PROVIDER: &str = include_str!("../../../../docs/guides/own-provider.md");
 const SIGNING: &str = include_str!("../../../../docs/guides/commit-signing.md");
 const MESSAGES: &str = include_str!("../../../../docs/guides/commit-messages.md");
 
@@ -95,13 +95,13 @@ fn the_guide_to_ssh_leads_to_a_commit() {
     let reader = Reader::new();
     let host = SshServer::serving(&reader.env.git).unwrap();
     let address = format!("-p {} 127.0.0.1", host.port());
-    reader.run_script(&example(CREDENTIALS, "ssh-keyscan").replace("git.example.com", &address));
+    reader.run_script(&example(PROVIDER, "ssh-keyscan").replace("git.example.com", &address));
     let public = fs::read_to_string(reader.home.folder().join("deploy-key.pub")).unwrap();
     host.authorize_lines(&public).unwrap();
     let written = "ssh://git@git.example.com/acme/platform.git";
-    let provider = example(CREDENTIALS, written).replace(written, &host.url(REPOSITORY));
+    let provider = example(PROVIDER, written).replace(written, &host.url(REPOSITORY));
     reader.check_mirrors(&provider, "platform", &reader.env.repository);
-    reader.run_script(example(CREDENTIALS, "knownHostsRef"));
+    reader.run_script(example(PROVIDER, "knownHostsRef"));
 }
 
 #[test]
@@ -118,9 +118,9 @@ fn the_guide_to_https_with_a_private_authority_leads_to_a_commit() {
         host.authority().unwrap(),
     )
     .unwrap();
-    reader.run_script(example(CREDENTIALS, "--from-file=ca.crt"));
+    reader.run_script(example(PROVIDER, "--from-file=ca.crt"));
     let written = "https://git.example.com/acme/platform.git";
-    let provider = example(CREDENTIALS, written).replace(written, &host.url(REPOSITORY));
+    let provider = example(PROVIDER, written).replace(written, &host.url(REPOSITORY));
     reader.check_mirrors(&provider, "platform", &repository);
 }
 
@@ -128,10 +128,10 @@ fn the_guide_to_https_with_a_private_authority_leads_to_a_commit() {
 fn the_guide_to_signing_stores_a_key_that_signs() {
     let reader = Reader::new();
     let repository = reader.env.git.create_repository("shop").unwrap();
-    reader.run_script(example(CREDENTIALS, "username=reverser"));
+    reader.run_script(example(PROVIDER, "username=reverser"));
     reader.run_script(&example(SIGNING, "ssh-keygen -t").replace(OPERATOR_NAMESPACE, TEAM));
     let written = "https://git.example.com/acme/platform.git";
-    let provider = example(CREDENTIALS, "secretRef: {name: git-https}")
+    let provider = example(PROVIDER, "secretRef: {name: git-https}")
         .replace(written, &reader.env.git.url("shop"))
         + "  commit: {signing: {secretRef: {name: signing}}}\n";
     reader.check_mirrors(&provider, "platform", &repository);
