@@ -13,6 +13,7 @@ use crate::manual::{AUDIT, INSTALL, MIRROR, example};
 use crate::tutorial;
 
 const README: &str = include_str!("../../../../../README.md");
+const CLAIMS: &str = include_str!("../../../../../docs/guides/applier-claims.md");
 const UPGRADING: &str = include_str!("../../../../../docs/operations/upgrading.md");
 
 pub(super) const ADMISSION_KINDS: &str = "mutatingwebhookconfigurations,validatingwebhookconfigurations,validatingadmissionpolicies,validatingadmissionpolicybindings";
@@ -125,6 +126,7 @@ pub(super) fn uninstall(site: &Site, load: &mut Load) -> Result<()> {
     let folder = Folder::of(site)?;
     let documents = folder.names()?;
     let last_edit = load.edit_marker()?;
+    site.terminal.run(example(CLAIMS, "--all-namespaces"))?;
     site.terminal.run(example(INSTALL, "helm uninstall"))?;
     site.terminal
         .run(example(INSTALL, "kubectl delete namespace"))?;
