@@ -94,10 +94,10 @@ fn one_command_covers_every_application() -> Result<()> {
         })?;
         step("handover", || check_handover(site))?;
 
-        // The root deploys only appliers, whose edits need a flag.
+        // The root counts as covered, although it deploys only appliers, whose edits need a flag.
         wait::until_ok("the new leader's status", wait::GENEROUS, || {
             let status = run("status --all")?;
-            ensure!(status.matches("  covered\n").count() == 30, "{status}");
+            ensure!(status.matches("  covered\n").count() == 31, "{status}");
             ensure!(status.contains("init --apply --appliers"), "{status}");
             Ok(())
         })

@@ -76,6 +76,8 @@ pub(super) fn refusals(platform: &Platform) -> Result<()> {
     )?;
     platform.reconcile("kustomization/web")?;
     alice.until(&status, &["deployment/web", "reverted, not committed"])?;
+    // The refusal ends with the comparison that follows the revert.
+    alice.until(&format!("{status}; echo no difference"), &["no difference"])?;
     has(&alice.follow(DEVELOPERS, "--diff")?, &[LOST])?;
     lacks(&alice.run(&format!("{status} --all --diff"))?, &[PASSWORD])?;
 

@@ -86,13 +86,15 @@ pub(super) fn second_cluster(platform: &Platform) -> Result<()> {
         "the first cluster's pull request has changed"
     );
 
-    // A file that both clusters deploy is not written.
+    // A file that both clusters deploy is written only once they may change together.
     admin.run("kubectl label limitrange defaults -n shop tier=gold")?;
-    admin.until(STATUS, &["Not written", "shop/defaults"])?;
-    lacks(&platform.history()?, &["gold"])?;
+    let patch = platform.commit_with(PRODUCTION, "gold")?;
+    has(&patch, &["clusters/production/"])?;
+    lacks(&patch, &["infrastructure/limits.yaml"])?;
     admin.follow(SECOND_CLUSTER, "--shared")?;
+    admin.run("kubectl label limitrange defaults -n shop team=payments")?;
     has(
-        &platform.commit_with(PRODUCTION, "tier: gold")?,
+        &platform.commit_with(PRODUCTION, "team: payments")?,
         &["infrastructure/limits.yaml"],
     )
 }
