@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 const VERSION: u32 = 1;
-/// It leaves room for the index within 256 KiB.
+/// With the index, a Secret stays within 256 KiB. Its limit is 1 MiB, but small writes are easier on etcd.
 const PART_BYTES: usize = 255 << 10;
 const MAX_FURTHER_PARTS: u8 = 7;
 pub(super) const CAPACITY: usize = PART_BYTES * (1 + MAX_FURTHER_PARTS as usize);
@@ -34,6 +34,13 @@ struct Index {
     parts: Vec<u8>,
 }
 
+impl Index {
+    fn of(first: &Data) -> Option<Self> {
+        let index: Self = serde_json::from_slice(&first.get(INDEX_KEY)?.0).ok()?;
+        (index.version == VERSION).then_some(index)
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Failure {
     #[error("{0}")]
@@ -49,8 +56,10 @@ pub(super) struct Secrets {
     versions: BTreeMap<u8, String>,
     /// The further parts that the first Secret names.
     parts: Vec<u8>,
-    /// The further Secrets that are known to have content.
-    used: BTreeSet<u8>,
+    /// Whether an update of the first Secret has failed, and may have been stored all the same.
+    is_index_uncertain: bool,
+    /// The further Secrets that may have content. A new leader does not know which its predecessor has left.
+    maybe_used: BTreeSet<u8>,
 }
 
 impl Secrets {
@@ -60,7 +69,8 @@ impl Secrets {
             prefix: format!("{prefix}-journal"),
             versions: BTreeMap::new(),
             parts: Vec::new(),
-            used: BTreeSet::new(),
+            is_index_uncertain: false,
+            maybe_used: (1..=2 * MAX_FURTHER_PARTS).collect(),
         }
     }
 
@@ -69,11 +79,7 @@ impl Secrets {
         let Some(mut first) = self.get(FIRST).await? else {
             return Ok(Vec::new());
         };
-        let index = first.get(INDEX_KEY);
-        let index = index.and_then(|it| serde_json::from_slice::<Index>(&it.0).ok());
-        let Some(index) = index.filter(|it| it.version == VERSION) else {
-            return Err(self.damaged(FIRST));
-        };
+        let index = Index::of(&first).ok_or_else(|| self.damaged(FIRST))?;
 
         let mut text = first.remove(PART_KEY).ok_or_else(|| self.damaged(FIRST))?.0;
         for &number in &index.parts {
@@ -83,7 +89,6 @@ impl Secrets {
                 .and_then(|mut it| it.remove(PART_KEY));
             text.extend(part.ok_or_else(|| self.damaged(number))?.0);
         }
-        self.used.extend(&index.parts);
         self.parts = index.parts;
         Ok(text)
     }
@@ -94,13 +99,18 @@ impl Secrets {
         let mut chunks = text.chunks(PART_BYTES);
         let mut first = part(chunks.next().unwrap_or_default());
 
+        // The parts that the stored index names must not be overwritten.
+        if self.is_index_uncertain {
+            let index = self.get(FIRST).await?.as_ref().and_then(Index::of);
+            self.parts = index.map(|it| it.parts).unwrap_or_default();
+        }
         let start = match self.parts.first() {
             Some(1) => 1 + MAX_FURTHER_PARTS,
             _ => 1,
         };
         let (mut parts, mut count) = (Vec::new(), 1);
         for (chunk, number) in chunks.zip(start..) {
-            self.used.insert(number);
+            self.maybe_used.insert(number);
             self.put(number, part(chunk)).await?;
             parts.push(number);
             count += 1;
@@ -111,16 +121,25 @@ impl Secrets {
         };
         let encoded = serde_json::json!(index).to_string();
         first.insert(INDEX_KEY.to_owned(), ByteString(encoded.into_bytes()));
+        self.is_index_uncertain = true;
         self.put(FIRST, first).await?;
-        self.parts = index.parts;
+        (self.parts, self.is_index_uncertain) = (index.parts, false);
 
-        // The operator may not delete Secrets.
-        while self.parts.is_empty()
-            && let Some(number) = self.used.pop_first()
-        {
-            self.put(number, Data::new()).await?;
-        }
+        self.empty_unused().await?;
         Ok(count)
+    }
+
+    /// Empties the Secrets with parts of earlier texts, which can have a credential. The operator may not delete them.
+    async fn empty_unused(&mut self) -> Result<(), Failure> {
+        let mut unused = self.maybe_used.clone();
+        unused.retain(|number| !self.parts.contains(number));
+        for number in unused {
+            if self.get(number).await?.is_some_and(|it| !it.is_empty()) {
+                self.put(number, Data::new()).await?;
+            }
+            self.maybe_used.remove(&number);
+        }
+        Ok(())
     }
 
     /// Returns whether the Secrets with the text are as we have written them.

@@ -86,6 +86,12 @@ impl Site {
             recolor(2, "blue")
         ))?;
 
+        // As a long backlog leaves it when its leader is killed.
+        let leftover = "gitops-reverser-journal-8 -n gitops-reverser";
+        company.run(&format!(
+            "kubectl create secret generic {leftover} --type=configbutler.ai/journal --from-literal=part=old"
+        ))?;
+
         self.kill(first);
         let second = self.start_pod("second")?;
         company.env.git.set_read_only(false);
@@ -96,6 +102,8 @@ impl Site {
         let expected = "configmap/app-1 color=pushed ada committed\nconfigmap/app-2 color=unpushed ada committed\n";
         let printed = company.wait_to_read(ADA, &rows, expected)?;
         ensure!(printed == expected, "{printed}");
+        let content = format!("kubectl get secret {leftover} -o 'jsonpath=[{{.data.part}}]'");
+        company.wait_to_read(None, &content, "[]")?;
         Ok(second)
     }
 
