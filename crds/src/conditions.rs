@@ -56,7 +56,7 @@ words! {
         LayoutResolved = "LayoutResolved",
         /// The applier claim is Ready, and its applier applies this repository and branch. Only with applierClaimRef.
         ApplierClaimReady = "ApplierClaimReady",
-        /// Appliers can be held and asked to fetch. Only with spec.keepLive; it does not affect Ready.
+        /// Edits can be kept live, and appliers asked to fetch. Only with spec.keepLive; it does not affect Ready.
         KeepLiveReady = "KeepLiveReady",
         /// The rule selects types that can be watched.
         ResourcesResolved = "ResourcesResolved",

@@ -59,8 +59,8 @@ impl Applications {
         appliers.map_or(&[], Vec::as_slice)
     }
 
-    /// Returns whether an applier has marked an object, or else deploys to its namespace. Any could deploy one without
-    /// a namespace.
+    /// Returns whether an applier has marked an object, or else deploys to its namespace. For an unmarked cluster-scoped
+    /// object, every applier counts.
     pub fn could_deploy(
         &self,
         applier: &ApplierOwner,

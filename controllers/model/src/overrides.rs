@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ApplierOwner, RepoPath, ResourceId};
 
-/// What an editor is told about a failing applier. Its own message can name another tenant.
+/// The message for an editor about a failing applier. The applier's own message can name another tenant.
 pub const APPLIER_FAILS: &str = "its Kustomization or Application fails, so commits may not reach the cluster; ask an administrator to read its status";
 
 /// What an override hides now, compared with what it hid when it was written.

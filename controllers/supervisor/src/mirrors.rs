@@ -19,7 +19,7 @@ pub struct Mirrors {
     existing: watch::Sender<BTreeSet<TargetKey>>,
 }
 
-/// One target, between its source and its branch.
+/// One running target of any kind, between its source and its branch.
 pub struct Mirror {
     pub config: TargetConfig,
     /// What its source's grants let it mirror.

@@ -52,6 +52,6 @@ pub(super) fn choose(
             script.note("With Argo CD, turn on ServerSideDiff=true. Otherwise an Application with an unmerged edit is OutOfSync, and each commit runs its hooks.");
         }
     }
-    script.comment("That is spec.keepLive, with a grant in the KubeProvider's allowedApplierClaims; --no-keep-live leaves both out.");
+    script.comment("This sets spec.keepLive, and adds a grant to the KubeProvider. Pass --no-keep-live to skip both.");
     Ok(())
 }

@@ -16,10 +16,11 @@ use crate::spec::flux::KUSTOMIZATION;
 use crate::spec::type_of;
 use crate::{ChartError, ChartRenderer, ChartRequest, OwnSources, Reach, name_of, read_text};
 
-/// What gives a live applier its document.
+/// The applier, chart or set that deploys the document of a live applier, such as an app of apps.
 #[derive(Clone)]
 pub struct Parent {
-    pub(crate) owner: Option<ApplierOwner>,
+    /// The parent itself. `None` for a set that was applied by hand, and for a chart whose applier is not live.
+    pub(crate) live_applier: Option<ApplierOwner>,
     pub(crate) input: Input,
     pub(crate) sources: Arc<OwnSources>,
 }
@@ -28,8 +29,10 @@ pub struct Parent {
 pub(crate) enum Input {
     Builds {
         reaches: Vec<Arc<Reach>>,
-        /// The appliers and sets that they give in these files.
-        known: (Files, Vec<Documents>),
+        /// The appliers and sets in the output of these builds.
+        cached_documents: Vec<Documents>,
+        /// The files from which `cached_documents` were rendered.
+        rendered_from: Files,
     },
     Chart(FolderPath, ChartRelease, Parameters),
     /// The file of a set that somebody has applied by hand. Only its generators read the branch.
@@ -99,7 +102,7 @@ impl Parent {
     pub fn is_same(&self, other: &Self) -> bool {
         match (&self.input, &other.input) {
             (Input::Set(one), Input::Set(other)) => one == other,
-            _ => self.owner.is_some() && self.owner == other.owner,
+            _ => self.live_applier.is_some() && self.live_applier == other.live_applier,
         }
     }
 
@@ -128,7 +131,8 @@ impl Parent {
         }
     }
 
-    /// Returns the existing files that it [reads](Self::reads).
+    /// Returns the existing files that the parent's render uses. Unlike [`reads`](Self::reads), this includes the file
+    /// of a set that was applied by hand.
     pub fn inputs(&self, files: &Files) -> BTreeSet<RepoPath> {
         let mut inputs = BTreeSet::new();
         match &self.input {
@@ -148,26 +152,31 @@ impl Parent {
         inputs
     }
 
-    /// Returns the document of an applier, if a build has it as written and that needs no render.
+    /// Returns an applier's document from the parent's cached render, with Flux's variables still as tokens.
+    ///
+    /// `None` if the parent is a chart or a set, if a file that it reads has changed since, or unless exactly one
+    /// document matches.
     pub fn known_document(
         &self,
         applier: &ApplierOwner,
         files: &Files,
     ) -> Option<(&RepoPath, &Value)> {
         let Input::Builds {
-            known: (at, given), ..
+            cached_documents,
+            rendered_from,
+            ..
         } = &self.input
         else {
             return None;
         };
         if files
-            .changes_since(at)
+            .changes_since(rendered_from)
             .iter()
             .any(|it| self.reads(&it.path))
         {
             return None;
         }
-        let all = given.iter().flat_map(|it| it.iter());
+        let all = cached_documents.iter().flat_map(|it| it.iter());
         let mut found = all.filter(|it| is_document_of(&it.object, applier));
         let document = found.next().filter(|_| found.next().is_none())?;
         Some((document.file.as_ref()?, &document.object))

@@ -57,13 +57,14 @@ pub(crate) fn search(
             "it changes more than {MAX_CHANGES} values"
         )));
     }
-    let is_evaluated = |it: &Change| {
+    // A parent would evaluate such text as a template, a variable or a reference to a secret.
+    let adds_evaluated_text = |it: &Change| {
         let [old, new] = [&it.old, &it.new].map(|it| it.as_ref().unwrap_or(&Value::Null));
-        let has_new_key =
+        let is_new_key_evaluated =
             it.old.is_none() && evaluated::gains_action("", it.keys().last().unwrap_or_default());
-        has_new_key || evaluated::has_new_action(old, new)
+        is_new_key_evaluated || evaluated::has_new_action(old, new)
     };
-    if all.iter().any(is_evaluated) {
+    if all.iter().any(adds_evaluated_text) {
         return Err(Stop::refused(evaluated::REASON));
     }
 
@@ -114,8 +115,9 @@ impl Step<'_> {
         for kind in [guesses.lines, guesses.maps] {
             let limit = tried.len() + MAX_TRIALS;
             for guess in kind {
-                // An override of an image would hide the next release, which changes the line that sets it.
-                if tried.len() >= limit || (blocked.is_some() && self.is_image()) {
+                // A further guess would override the line that sets the image, and hide the pipeline's next release.
+                let is_image_line_blocked = blocked.is_some() && self.is_image();
+                if tried.len() >= limit || is_image_line_blocked {
                     break;
                 }
                 // A line of the values sets it, and a template would only work around that.

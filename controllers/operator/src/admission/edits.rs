@@ -85,7 +85,8 @@ impl Reviewer {
             ),
             _ => changed_fields(mirror, &served, states)?,
         };
-        // Their values must not be stored, and only a namespaced object can be read again.
+        // The values of a sensitive object must not be stored. The fields of a cluster-scoped object cannot be
+        // followed, because `get_object` reads only namespaced objects.
         if served.sensitive || object.namespace.is_none() {
             fields.clear();
         }

@@ -16,6 +16,28 @@ const MAX_REMEMBERED: usize = 20;
 /// Field names and messages are cut to this many bytes.
 const MAX_TEXT: usize = 512;
 
+/// The order in which entries get a place in the status.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Priority {
+    /// A later process that does not know of it would carry it out.
+    WithheldDeletion,
+    Other,
+    /// A later process is refused again, and so finds it.
+    PushRefused,
+}
+
+impl Priority {
+    fn of(code: RefusalCode) -> Self {
+        if code.withholds_deletion() {
+            Self::WithheldDeletion
+        } else if code == RefusalCode::PushRefused {
+            Self::PushRefused
+        } else {
+            Self::Other
+        }
+    }
+}
+
 pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
     let Some(view) = restored_view(observed) else {
         return stored(observed)?.unwritten.clone();
@@ -23,12 +45,7 @@ pub(super) fn status(observed: &Observed) -> Option<crd::Unwritten> {
     let record = &view.unwritten;
     let (mut needed, notes): (Vec<_>, Vec<_>) =
         record.entries.iter().partition(|it| it.must_be_stored());
-    needed.sort_by_key(|it| {
-        (
-            !it.refusal.code.withholds_deletion(),
-            it.refusal.code == RefusalCode::PushRefused,
-        )
-    });
+    needed.sort_by_key(|it| Priority::of(it.refusal.code));
     needed.truncate(MAX_REMEMBERED);
     let omitted = record.to_store - needed.len();
 

@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{Liveness, ProposalState, Rollout, Row};
 use crate::{ChangeState, ChangeSubject, LaterWrite, Standing};
 
-/// What an editor is told.
+/// The result of an edit, as `status` and `save` report it to its author.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EditResult {
     Waits,

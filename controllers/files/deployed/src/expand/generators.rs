@@ -12,7 +12,7 @@ use super::unknown::{INSTANCE, UNKNOWN, directories_below, files_below, fixed_pa
 use super::{MAX_DEPLOYMENTS, items, text};
 use crate::{OwnSources, Source, read_text};
 
-/// Argo CD allows one `matrix` or `merge` inside another.
+/// How many levels of `matrix` and `merge` are expanded. Argo CD itself allows two.
 const MAX_DEPTH: usize = 3;
 
 /// The work for one ApplicationSet, in elements.

@@ -40,6 +40,8 @@ impl Variables {
                 Some(name) if source["kind"] == "ConfigMap" => config_map(name)?,
                 _ => None,
             };
+            // An unread Secret could override a value of an earlier ConfigMap. The two hardly ever have the same key, so
+            // that value counts as known.
             has_unread_source |= data.is_none();
             values.extend(data.into_iter().flatten());
         }

@@ -76,8 +76,8 @@ impl Others {
         if let Some(mark) = self.generated {
             return Access::Closed(Obstacle {
                 file: self.file.clone(),
-cause: format!("is generated: {mark}"),
-is_generated: true,
+                cause: format!("is generated: {mark}"),
+                is_generated: true,
                 remedy: "change the input of what generates it; if people edit it, give it -linguist-generated in .gitattributes".to_owned(),
                 roots: Vec::new(),
             });

@@ -82,7 +82,8 @@ impl Readers {
         });
         let input = Input::Builds {
             reaches: reaches.collect(),
-            known: (self.files.clone(), given.clone()),
+            cached_documents: given.clone(),
+            rendered_from: self.files.clone(),
         };
         Some(self.with_input(Some(applier), input))
     }
@@ -98,7 +99,7 @@ impl Readers {
 
     fn with_input(&self, owner: Option<&ApplierOwner>, input: Input) -> Parent {
         Parent {
-            owner: owner.cloned(),
+            live_applier: owner.cloned(),
             input,
             sources: Arc::clone(&self.graph.sources),
         }
@@ -116,7 +117,7 @@ impl Readers {
     ) -> Result<Vec<(Parent, Obstacle)>, Obstacle> {
         self.only_own(file, self.builds_reading(parent, file))?;
 
-        let is_parent = |it: &Reader| it.is_live && parent.owner.as_ref() == Some(&it.owner);
+        let is_parent = |it: &Reader| it.is_live && parent.live_applier.as_ref() == Some(&it.owner);
         let mut to_render = Vec::new();
         for (position, reader) in self.graph.readers.iter().enumerate() {
             let is_rendered = || reader.is_live && given.position(&reader.owner).is_some();

@@ -1,4 +1,6 @@
-//! Carries the edit of a text over to the same text with its tokens.
+//! Carries the live edit of a multi-line string over to that string in Git, which still has its tokens.
+//!
+//! A token is a variable of Flux, or the reference of a secret injector.
 
 use serde_json::Value;
 use similar::{DiffTag, TextDiff};
@@ -6,21 +8,25 @@ use similar::{DiffTag, TextDiff};
 use super::pattern::{matches, of_template};
 use super::references::References;
 
-/// Returns the text of a document with the lines that an edit has changed between `before` and `after`.
+/// Applies the live edit from `before` to `after` to `with_tokens`, a string field of `document`. The document's kind and
+/// annotations decide which references are tokens.
 ///
-/// `None` unless `before` is that text with values in place of tokens, line by line, and the edit leaves those lines alone.
+/// `None` unless `before` is that string with values in place of tokens, line by line, and the edit leaves those lines alone.
 pub fn edit_around_tokens(
     document: &Value,
-    held: &str,
+    with_tokens: &str,
     [before, after]: [&str; 2],
 ) -> Option<String> {
-    let [held, before, after] =
-        [held, before, after].map(|it| Vec::from_iter(it.split_inclusive('\n')));
+    let [with_tokens, before, after] =
+        [with_tokens, before, after].map(|it| Vec::from_iter(it.split_inclusive('\n')));
     let references = References::of(document);
-    let gives = |(held, live): (&&str, &&str)| {
-        held == live || matches(&of_template(references, held), &Value::from(*live))
+    let gives = |(with_tokens, live): (&&str, &&str)| {
+        with_tokens == live || matches(&of_template(references, with_tokens), &Value::from(*live))
     };
-    if held == before || held.len() != before.len() || !held.iter().zip(&before).all(gives) {
+    if with_tokens == before
+        || with_tokens.len() != before.len()
+        || !with_tokens.iter().zip(&before).all(gives)
+    {
         return None;
     }
 
@@ -28,8 +34,8 @@ pub fn edit_around_tokens(
     for step in TextDiff::configure().diff_slices(&before, &after).ops() {
         let (old, new) = (step.old_range(), step.new_range());
         match step.tag() {
-            DiffTag::Equal => text.extend(held[old].iter().copied()),
-            _ if held[old.clone()] == before[old] => text.extend(after[new].iter().copied()),
+            DiffTag::Equal => text.extend(with_tokens[old].iter().copied()),
+            _ if with_tokens[old.clone()] == before[old] => text.extend(after[new].iter().copied()),
             _ => return None,
         }
     }
@@ -42,7 +48,7 @@ mod tests {
 
     #[test]
     fn only_the_lines_without_a_token_are_edited() {
-        let (held, live) = ("host: ${HOST}\npool: 1\n", "host: db\npool: 1\n");
+        let (with_tokens, live) = ("host: ${HOST}\npool: 1\n", "host: db\npool: 1\n");
         for (before, after, expected) in [
             (
                 live,
@@ -64,7 +70,7 @@ mod tests {
                 None,
             ),
         ] {
-            let edited = edit_around_tokens(&Value::Null, held, [before, after]);
+            let edited = edit_around_tokens(&Value::Null, with_tokens, [before, after]);
             assert_eq!(edited.as_deref(), expected, "{after}");
         }
     }

@@ -1,4 +1,5 @@
-//! Decides whether a new object waits for a broken application in its namespace: only if that one could deploy it.
+//! Decides whether a new object waits for a broken application in its namespace: only if that application could
+//! deploy the object.
 
 use kustomize::stem_of;
 use model::{Edit, FileTree, ReadError, Refusal};
@@ -9,7 +10,8 @@ use crate::folder::{AcceptedFolder, Applier};
 use crate::text_check::scalars;
 
 impl AcceptedFolder<'_> {
-    /// Like [`wait_for_build`](Self::wait_for_build), but a new object passes the builds whose files do not name it.
+    /// Like [`wait_for_build`](Self::wait_for_build), but a new object waits for a broken build only if that build's
+    /// files mention its name.
     ///
     /// # Errors
     /// Fails if file content cannot be read.

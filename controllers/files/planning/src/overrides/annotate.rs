@@ -87,6 +87,7 @@ pub(crate) fn annotate(
                 content: FileContent::Plain(text.into_bytes()),
                 path,
             });
+            // A record depends on the render of other files, so this edit no longer follows from its own file alone.
             outcome.is_plain_folder = false;
         }
     }
@@ -129,7 +130,8 @@ fn annotated(
     };
     for place in new.places() {
         let is_nested = new.parent(place).is_some_and(|it| new.is_own(it));
-        if (new.is_outermost_own(place) && !is_nested) || annotator.is_first_tag(place) {
+        let is_outermost_override = new.starts_override(place) && !is_nested;
+        if is_outermost_override || annotator.is_first_tag(place) {
             annotator.visit(place, false)?;
         }
     }

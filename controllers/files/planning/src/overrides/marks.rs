@@ -108,11 +108,11 @@ impl Marks {
     }
 
     pub(super) fn is_own(&self, place: Place) -> bool {
-        self.upwards(place).any(|it| self.is_outermost_own(it))
+        self.upwards(place).any(|it| self.starts_override(it))
     }
 
     /// Whether a node is marked, or is at the top of a patch of ours.
-    pub(super) fn is_outermost_own(&self, place: Place) -> bool {
+    pub(super) fn starts_override(&self, place: Place) -> bool {
         let is_marked = self.outline(place).starts_line(place.node)
             && split_record(self.line(place)).0.ends_with(MARKER);
         is_marked || self.is_top_of_own_patch(place)

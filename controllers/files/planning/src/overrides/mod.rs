@@ -1,11 +1,16 @@
-//! The life cycle of overrides: an override records what it hides, and ends when an edit of that line would have ended.
+//! The life cycle of overrides.
+//!
+//! An override's comment records the value that it hides. The override is removed when that value becomes equal to its
+//! own, when a new version of the image or chart supersedes it, or when it breaks the build or the apply. After any other
+//! change of the hidden value it is stale, and stays.
 //!
 //! One function tells what an override does, wherever it is: render the deployment without its lines, and compare.
 //!
 //! - `outline`, `marks` and `removal` find our lines in a text and take them out.
 //! - `deployment` renders an overlay and its `children`, and merges Helm values; `effect` compares two renders, and `trial` tries a change.
 //! - `annotate` writes a `record` after a plan.
-//! - `survey` lists the overrides of a `site`, each with its `state` and a `report`. `release` says what supersedes one.
+//! - `survey` lists the overrides of a `site`, each with its `state` and a `report`.
+//! - `new_version` decides whether a new version of an image or chart supersedes an override.
 //! - `cleanup` removes those that a commit has ended.
 
 mod annotate;
@@ -14,10 +19,10 @@ mod cleanup;
 mod deployment;
 mod effect;
 mod marks;
+mod new_version;
 mod outline;
 mod post_rendered;
 mod record;
-mod release;
 mod removal;
 mod report;
 mod site;

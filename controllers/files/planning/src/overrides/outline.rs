@@ -109,7 +109,7 @@ impl Outline {
             open.push(index);
         }
 
-        // A line that starts nothing continues the values that are further left.
+        // Extends the open nodes to this line. A line without a key or a dash closes only the nodes that start to its right.
         let indent = content.len() - content.trim_start().len();
         open.retain(|it| self.nodes[*it].first_line() == at || self.nodes[*it].column <= indent);
         for outer in open {

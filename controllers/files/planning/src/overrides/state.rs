@@ -8,8 +8,8 @@ use model::{ReadError, RepoPath};
 
 use super::effect::{Effect, Segment};
 use super::marks::{Marks, Place};
+use super::new_version::{NewVersion, Origin};
 use super::record::Record;
-use super::release::{NewVersion, Origin};
 use super::removal::Removal;
 use super::trial::Trial;
 

@@ -66,8 +66,8 @@ impl BranchState {
                     reason: RefusalCode::AppliedElsewhere.to_string(),
                     message: format!("{owner} applies the object, and is not covered"),
                     remedy: "make the change in Git; `kubectl reverser status` says why it is not covered".to_owned(),
-                ..Default::default()
-}));
+                    ..Default::default()
+                }));
             }
         }
         self.settle_one(*number, &outcome);

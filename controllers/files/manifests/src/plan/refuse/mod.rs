@@ -184,7 +184,9 @@ pub(crate) fn removed_folder(folder: &model::FolderPath) -> Refusal {
         at: None,
         actor: Actor::Author,
         message: format!("the folder {folder} was removed in Git, and is not created again"),
-        remedy: "delete the GitTarget, replace it with one for the new path, or commit a file to the folder".to_owned(), waits: false }
+        remedy: "delete the GitTarget, replace it with one for the new path, or commit a file to the folder".to_owned(),
+        waits: false,
+    }
 }
 
 /// No applier would deploy a new document as this object.
@@ -228,7 +230,9 @@ pub(crate) fn supplied(
         message: format!(
             "the change of {names} of {id} is not written, because {applier} does not take that part of the object from the folder"
         ),
-        remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(), waits: false }
+        remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(),
+        waits: false,
+    }
 }
 
 /// Annotations of a sensitive object repeat its values. The rest of the object is written.
@@ -249,7 +253,9 @@ pub(crate) fn revealing_annotations(object: &DesiredObject) -> Refusal {
         message: format!(
             "{id} is written without the annotation {keys}, which has or had a value of the object and would show it unencrypted"
         ),
-        remedy: "remove the annotation, and once that is committed add it again without the value; if the document in Git already has it, remove it there and rotate the value".to_owned(), waits: false }
+        remedy: "remove the annotation, and once that is committed add it again without the value; if the document in Git already has it, remove it there and rotate the value".to_owned(),
+        waits: false,
+    }
 }
 
 fn listed(names: &[String]) -> String {

@@ -18,7 +18,7 @@ impl BranchState {
     /// Takes the failures of a cycle. The last results of those targets may be outdated, so they do not count as agreement.
     pub(in crate::state) fn note_failed_comparisons(&mut self, failed: &BTreeSet<TargetKey>) {
         for (key, target) in self.targets.all_mut() {
-            if !target.comparisons.asked.is_empty() {
+            if !target.comparisons.in_flight.is_empty() {
                 target.comparisons.has_failed = failed.contains(key);
             }
         }
@@ -32,7 +32,7 @@ impl BranchState {
         effects: &mut Vec<Effect>,
     ) {
         for (key, target) in self.targets.all_mut() {
-            let mut asked = std::mem::take(&mut target.comparisons.asked);
+            let mut asked = std::mem::take(&mut target.comparisons.in_flight);
             if asked.is_empty() {
                 continue;
             }
@@ -56,13 +56,13 @@ impl BranchState {
             }));
 
             let comparisons = &mut target.comparisons;
-            let has_backlog = comparisons.due.len() >= super::BATCH;
+            let has_backlog = comparisons.queued.len() >= super::BATCH;
             comparisons.not_before = match (asked.is_empty(), has_backlog) {
                 (false, _) => now.monotonic + RETRY,
                 (true, false) => now.monotonic + PAUSE,
                 (true, true) => now.monotonic,
             };
-            comparisons.due.extend(asked.into_keys());
+            comparisons.queued.extend(asked.into_keys());
         }
     }
 }
@@ -114,7 +114,7 @@ impl TargetState {
         }
 
         let comparisons = &mut self.comparisons;
-        comparisons.outdated.remove(id);
+        comparisons.blocking_base.remove(id);
         comparisons.live.note_document(id, finding.has_document);
         let applier = comparisons
             .live
@@ -131,7 +131,7 @@ impl TargetState {
 
     /// Ends what earlier comparisons have found of an object that is not compared any more.
     pub(super) fn leave_uncompared(&mut self, id: &ResourceId) {
-        self.comparisons.outdated.remove(id);
+        self.comparisons.blocking_base.remove(id);
         self.comparisons.unknown.remove(id);
         self.comparisons.undocumented.set(id, None);
         self.record

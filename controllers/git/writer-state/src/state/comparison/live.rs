@@ -98,7 +98,7 @@ impl BranchState {
             return;
         };
         let comparisons = &mut target.comparisons;
-        comparisons.behind.remove(&state.id);
+        comparisons.awaiting_state.remove(&state.id);
         let Some(listed) = comparisons.live.0.get_mut(&state.collection) else {
             return;
         };
@@ -144,7 +144,9 @@ impl TargetState {
     /// Takes a change from a watch. The object is not compared until the state after it has arrived.
     pub(in crate::state) fn expect_state(&mut self, delivery: &Delivery) {
         if self.is_compared() {
-            self.comparisons.behind.insert(delivery.object_id().clone());
+            self.comparisons
+                .awaiting_state
+                .insert(delivery.object_id().clone());
         }
     }
 
@@ -155,7 +157,7 @@ impl TargetState {
         }
         let comparisons = &mut self.comparisons;
         comparisons
-            .behind
+            .awaiting_state
             .retain(|id| !snapshot.collection.holds(id));
 
         let listed = comparisons
@@ -181,7 +183,7 @@ impl TargetState {
         let live = comparisons.live.0.get(collection).into_iter();
         let known = (self.record.objects())
             .chain(comparisons.unknown.keys())
-            .chain(&comparisons.outdated)
+            .chain(&comparisons.blocking_base)
             .filter(|id| collection.holds(id));
         let objects = live.flat_map(|listed| listed.objects.keys());
         let objects = Vec::from_iter(objects.chain(known).chain(absent).cloned());
@@ -212,7 +214,7 @@ impl TargetState {
             comparisons
                 .unknown
                 .insert(id.clone(), Unknown::ValuesChanged);
-            comparisons.due.insert(id.clone());
+            comparisons.queued.insert(id.clone());
         }
     }
 
@@ -221,7 +223,7 @@ impl TargetState {
         if self.is_compared() {
             let comparisons = &mut self.comparisons;
             let objects = self.record.objects().chain(comparisons.unknown.keys());
-            comparisons.due.extend(objects.cloned());
+            comparisons.queued.extend(objects.cloned());
         }
     }
 
@@ -255,7 +257,7 @@ impl TargetState {
                     .or_insert_with(|| is_changed(owner))
             });
             if concerns_all || has_other_build {
-                comparisons.due.insert(id.clone());
+                comparisons.queued.insert(id.clone());
             }
         }
         self.compare_differing();
@@ -266,8 +268,8 @@ impl TargetState {
         comparisons.live.0.remove(collection);
         let is_watched = |id: &ResourceId| comparisons.live.holding(id).next().is_some();
         let is_kept = |id: &ResourceId| !collection.holds(id) || is_watched(id);
-        comparisons.outdated.retain(is_kept);
-        comparisons.behind.retain(is_kept);
+        comparisons.blocking_base.retain(is_kept);
+        comparisons.awaiting_state.retain(is_kept);
         comparisons.unknown.retain(|id, _| is_kept(id));
     }
 

@@ -33,15 +33,15 @@ pub(crate) struct Comparisons {
     live: LiveObjects,
     pub(crate) undocumented: undocumented::Undocumented,
     /// The objects to compare next.
-    due: BTreeSet<ResourceId>,
+    queued: BTreeSet<ResourceId>,
     /// The objects that were never compared, or not since Git or their applier has moved. Unlike those that are only
-    /// `due`, they keep the base commit from moving, and count as uncompared in the status.
-    outdated: BTreeSet<ResourceId>,
+    /// `queued`, they keep the base commit from moving, and count as uncompared in the status.
+    blocking_base: BTreeSet<ResourceId>,
     /// The objects with a change whose resulting state has not arrived yet.
-    behind: BTreeSet<ResourceId>,
+    awaiting_state: BTreeSet<ResourceId>,
     unknown: BTreeMap<ResourceId, Unknown>,
     /// What the running cycle compares, with the notes that it was given.
-    asked: BTreeMap<ResourceId, Vec<Note>>,
+    in_flight: BTreeMap<ResourceId, Vec<Note>>,
     /// The objects of an apply that has ended, and when they become outdated.
     applied: Option<(Millis, BTreeSet<ResourceId>)>,
     not_before: Millis,
@@ -57,14 +57,14 @@ impl Comparisons {
 
     fn outdate(&mut self, objects: impl IntoIterator<Item = ResourceId>) {
         for id in objects {
-            self.due.insert(id.clone());
-            self.outdated.insert(id);
+            self.queued.insert(id.clone());
+            self.blocking_base.insert(id);
         }
     }
 
-    /// Returns one cause for the status: a failed comparison, else the first kind of `unknown`, else `outdated`.
+    /// Returns one cause for the status: a failed comparison, else the first kind of `unknown`, else `blocking_base`.
     fn view(&self) -> Option<Uncompared> {
-        let mut waiting = self.due.iter().chain(self.asked.keys());
+        let mut waiting = self.queued.iter().chain(self.in_flight.keys());
         if let Some(first) = waiting.next().filter(|_| self.has_failed) {
             return Some(Uncompared {
                 cause: UncomparedCause::Failed,
@@ -74,9 +74,9 @@ impl Comparisons {
         }
 
         let Some((first, why)) = self.unknown.iter().min_by_key(|(_, why)| **why) else {
-            return self.outdated.first().map(|first| Uncompared {
+            return self.blocking_base.first().map(|first| Uncompared {
                 cause: UncomparedCause::Due,
-                count: self.outdated.len(),
+                count: self.blocking_base.len(),
                 first: Some(first.clone()),
             });
         };
@@ -102,7 +102,7 @@ impl TargetState {
 
     pub(super) fn compare(&mut self, id: &ResourceId) {
         if self.is_compared() {
-            self.comparisons.due.insert(id.clone());
+            self.comparisons.queued.insert(id.clone());
         }
     }
 
@@ -110,7 +110,7 @@ impl TargetState {
     /// snapshot would write over a commit that the applier has skipped, and that is not reported yet.
     pub(super) fn is_up_to_date(&self) -> bool {
         self.can_compare()
-            && self.comparisons.outdated.is_empty()
+            && self.comparisons.blocking_base.is_empty()
             && self.comparisons.applied.is_none()
             && !self.collections.is_empty()
             && !self.snapshots.will_write_all()
@@ -122,7 +122,7 @@ impl TargetState {
     }
 
     fn next_comparison_at(&self) -> Option<Millis> {
-        (self.can_compare() && !self.comparisons.due.is_empty())
+        (self.can_compare() && !self.comparisons.queued.is_empty())
             .then_some(self.comparisons.not_before)
     }
 
@@ -182,15 +182,16 @@ impl TargetState {
     fn take_subjects(&mut self, is_waiting: impl Fn(&ResourceId) -> bool) -> Vec<Subject> {
         let mut subjects = Vec::new();
         while subjects.len() < BATCH
-            && let Some(id) = self.comparisons.due.pop_first()
+            && let Some(id) = self.comparisons.queued.pop_first()
         {
-            let is_behind = self.comparisons.behind.contains(&id) || self.is_being_applied(&id);
+            let is_behind =
+                self.comparisons.awaiting_state.contains(&id) || self.is_being_applied(&id);
             if is_behind || is_waiting(&id) || self.awaits_snapshot(&id) {
                 continue;
             }
             match self.subject(&id) {
                 Some(subject) => {
-                    self.comparisons.asked.insert(id, subject.notes.clone());
+                    self.comparisons.in_flight.insert(id, subject.notes.clone());
                     subjects.push(subject);
                 }
                 None => self.leave_uncompared(&id),

@@ -8,8 +8,8 @@ use status_store::Unwritten;
 
 /// How long an entry is listed.
 const LIFETIME: Millis = 86_400_000;
-/// How many entries are listed. The oldest edit makes room, never a gap. It is one of an unwatched object if those are
-/// more than half of the list, and otherwise a reverted one. So many unwatched edits cannot displace all the others.
+/// How many entries are listed. A full list drops the oldest edit of the larger group, unwatched or reverted, so that
+/// neither group can displace the other. Gaps stay.
 const MAX_LISTED: usize = 20;
 
 #[derive(Debug, Clone, Default)]
@@ -41,11 +41,11 @@ impl Lost {
 
         let is_unwatched = |entry: &Unwritten| entry.refusal.code == RefusalCode::NotWatched;
         let unwatched = entries.iter().filter(|entry| is_unwatched(entry)).count();
-        let makes_room = |entry: &Unwritten| {
-            entry.period.is_none() && is_unwatched(entry) == (unwatched > MAX_LISTED / 2)
-        };
+        let are_most_unwatched = unwatched > MAX_LISTED / 2;
+        let is_in_larger_group =
+            |entry: &Unwritten| entry.period.is_none() && is_unwatched(entry) == are_most_unwatched;
         if entries.len() > MAX_LISTED
-            && let Some(oldest) = entries.iter().position(makes_room)
+            && let Some(oldest) = entries.iter().position(is_in_larger_group)
         {
             entries.remove(oldest);
         }
