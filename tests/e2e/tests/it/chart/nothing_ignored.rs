@@ -57,6 +57,7 @@ fn another(path: &str, present: &Value, schema: &Value) -> Value {
         ("disabled", _) => json!(["GitOpsReverserWatchDown"]),
         ("selected", _) => json!([{"apiGroups": [""], "resources": ["services"]}]),
         ("rollingUpdate", _) => json!({"maxSurge": 2}),
+        ("digest", _) => json!(format!("sha256:{}", "0".repeat(64))),
         ("level", _) => json!("debug"),
         ("path", _) => json!("/other"),
         (_, Value::Bool(on)) => json!(!on),
