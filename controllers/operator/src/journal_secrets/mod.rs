@@ -14,7 +14,7 @@ use self::secrets::{CAPACITY, Failure, Secrets};
 use crate::leader_election::Leadership;
 use crate::settings::Settings;
 
-/// The pause after the write of each Secret, which bounds the load on etcd.
+/// The pause for each part of a written text, which bounds the load on etcd.
 const WRITE_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a failed write is repeated, and how soon an idle leader notices a deleted or changed Secret.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -120,6 +120,7 @@ impl Keeper {
                 self.stored = None;
                 return;
             }
+            self.secrets.empty_unused().await;
         }
     }
 

@@ -125,21 +125,35 @@ impl Secrets {
         self.put(FIRST, first).await?;
         (self.parts, self.is_index_uncertain) = (index.parts, false);
 
-        self.empty_unused().await?;
+        self.empty_unused().await;
         Ok(count)
     }
 
     /// Empties the Secrets with parts of earlier texts, which can have a credential. The operator may not delete them.
-    async fn empty_unused(&mut self) -> Result<(), Failure> {
+    ///
+    /// The stored text is whole without this, so a failure is only logged. The next call tries again, unless it was forbidden.
+    pub(super) async fn empty_unused(&mut self) {
+        if self.is_index_uncertain {
+            return;
+        }
         let mut unused = self.maybe_used.clone();
         unused.retain(|number| !self.parts.contains(number));
         for number in unused {
-            if self.get(number).await?.is_some_and(|it| !it.is_empty()) {
-                self.put(number, Data::new()).await?;
+            let emptied = self.empty(number).await;
+            if let Err(error) = &emptied {
+                tracing::warn!(%error, "cannot empty an unused Secret of the journal");
             }
-            self.maybe_used.remove(&number);
+            if !matches!(emptied, Err(Failure::Transient(_))) {
+                self.maybe_used.remove(&number);
+            }
         }
-        Ok(())
+    }
+
+    async fn empty(&mut self, number: u8) -> Result<(), Failure> {
+        match self.get(number).await? {
+            Some(data) if !data.is_empty() => self.put(number, Data::new()).await,
+            _ => Ok(()),
+        }
     }
 
     /// Returns whether the Secrets with the text are as we have written them.

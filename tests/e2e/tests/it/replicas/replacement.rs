@@ -92,6 +92,12 @@ impl Site {
             "kubectl create secret generic {leftover} --type=configbutler.ai/journal --from-literal=part=old"
         ))?;
 
+        // One that cannot be emptied stops neither that nor the journal.
+        let stuck = "gitops-reverser-journal-3 -n gitops-reverser";
+        company.run(&format!(
+            r#"kubectl create secret generic {stuck} --from-literal=part=old && kubectl patch secret {stuck} -p '{{"immutable":true}}'"#
+        ))?;
+
         self.kill(first);
         let second = self.start_pod("second")?;
         company.env.git.set_read_only(false);
