@@ -3,50 +3,27 @@
 //! It has no connection, clock or sink. The loop feeds it events in order and delivers the results. The cursor advances
 //! only after a delivery is accepted, so anything lost in between is received again.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt;
+mod event;
+mod receipt;
+
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use model::fields::{classify_change, classify_removal};
 use model::{
-    Adoption, ApplierOwner, Capture, Change, DesiredObject, LeftOut, Millis, Operation, ResourceId,
+    Adoption, ApplierOwner, Capture, Change, DesiredObject, LeftOut, Operation, ResourceId,
     ServedType, Writer,
 };
 use serde_json::{Map, Value};
 
+pub(crate) use self::event::WatchEvent;
+use self::receipt::Accepted;
+pub(crate) use self::receipt::Receipt;
 use super::classify::{Classified, classify};
 use super::controller_owned::ControllerOwned;
 use super::memory::{Known, KnownObjects};
 use super::omitted::OmittedAnnotations;
 use super::replay::{ObjectSet, Replay, SeenRemoval};
-
-/// One event of a stream. Errors are not events; they end the stream.
-#[derive(Clone)]
-pub(crate) enum WatchEvent {
-    Added(Map<String, Value>),
-    Modified(Map<String, Value>),
-    Deleted(Map<String, Value>),
-    Bookmark {
-        resource_version: String,
-        /// Whether every initial event has been sent.
-        ends_initial_events: bool,
-    },
-}
-
-impl WatchEvent {
-    /// Returns the event's resourceVersion, if it is a number.
-    pub(super) fn version(&self) -> Option<u64> {
-        let text = match self {
-            Self::Added(object) | Self::Modified(object) | Self::Deleted(object) => {
-                object.get("metadata")?.get("resourceVersion")?.as_str()?
-            }
-            Self::Bookmark {
-                resource_version, ..
-            } => resource_version,
-        };
-        text.parse().ok()
-    }
-}
 
 /// The starting point of a stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -89,62 +66,6 @@ pub(crate) enum Skip {
     Malformed,
     /// Only the resourceVersion moved.
     Bookmark,
-}
-
-/// A token that advances the session when it is returned. At most one is outstanding.
-#[derive(Debug)]
-pub(crate) struct Receipt(Accepted);
-
-impl Receipt {
-    /// Returns who made a change that is seen at this wall time. Like an applier's, the deletion of an expired object
-    /// is not written.
-    pub(crate) fn writer_at(&self, now: Millis) -> Writer {
-        match self.0 {
-            Accepted::Change {
-                expires_at: Some(at),
-                ..
-            } if at <= now => Writer::Applier,
-            Accepted::Change { writer, .. } => writer,
-            Accepted::Snapshot { .. } => Writer::User,
-        }
-    }
-
-    /// Returns the applier of a deleted object.
-    pub(crate) fn owner(&self) -> Option<ApplierOwner> {
-        match &self.0 {
-            Accepted::Change { owner, .. } => owner.clone(),
-            Accepted::Snapshot { .. } => None,
-        }
-    }
-
-    /// Returns the objects of a snapshot.
-    pub(super) fn listed(&self) -> Option<&KnownObjects> {
-        match &self.0 {
-            Accepted::Change { .. } => None,
-            Accepted::Snapshot { memory, .. } => Some(memory),
-        }
-    }
-}
-
-#[derive(Debug)]
-enum Accepted {
-    Change {
-        id: ResourceId,
-        known: Option<Known>,
-        writer: Writer,
-        owner: Option<ApplierOwner>,
-        /// When Kubernetes would have deleted a removed object.
-        expires_at: Option<Millis>,
-        /// Absent for a removal that lies behind the cursor already.
-        resource_version: Option<String>,
-    },
-    Snapshot {
-        memory: KnownObjects,
-        controller_owned: BTreeSet<ResourceId>,
-        malformed: BTreeMap<ResourceId, String>,
-        removals: Vec<SeenRemoval>,
-        resource_version: String,
-    },
 }
 
 /// The state of one watch, across all of its connections.
@@ -642,18 +563,6 @@ impl Session {
         {
             cursor.clone_from(reached);
         }
-    }
-}
-
-impl fmt::Debug for WatchEvent {
-    /// Shows the kind of event only, because the object may be secret.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Added(_) => "Added",
-            Self::Modified(_) => "Modified",
-            Self::Deleted(_) => "Deleted",
-            Self::Bookmark { .. } => "Bookmark",
-        })
     }
 }
 
