@@ -56,9 +56,9 @@ pub enum ClusterCommand {
 
 #[derive(Debug, Clone, Subcommand)]
 pub enum OfflineCommand {
-    /// Check whether a local directory can be mirrored into, and report what would have to change.
+    /// Check whether the operator can write to a local directory, and report what would have to change.
     Analyze(Analyze),
-    /// Show what mirroring the given objects would change in a local directory.
+    /// Show what writing the given objects would change in a local directory.
     Plan(Box<Plan>),
 }
 

@@ -32,7 +32,7 @@ Exit codes:
 #[derive(Debug, Clone, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Arguments {
-    /// The folder to mirror into, in a clone of the repository. It need not exist yet.
+    /// The root of a clone of the repository, or one folder in it, which need not exist yet.
     #[arg(value_name = "PATH", default_value = ".")]
     pub(super) path: PathBuf,
     #[command(flatten)]
@@ -195,7 +195,7 @@ pub struct Arguments {
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = reference)]
     #[arg(help_heading = "Names")]
     pub(super) kube_provider: Option<Reference>,
-    /// Mirror Secrets, encrypted for this age recipient (age1…). For one folder, defaults to those that .sops.yaml names for its Secrets.
+    /// Commit Secrets, encrypted for this age recipient (age1…). For one folder, defaults to those that .sops.yaml names for its Secrets.
     #[arg(long, value_name = "KEY")]
     #[arg(help_heading = "What is covered")]
     pub(super) age_recipient: Vec<String>,

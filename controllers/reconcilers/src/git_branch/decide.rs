@@ -268,7 +268,7 @@ fn journal(observed: &Observed, set: &mut ConditionSet) {
         (None | Some(JournalState::Off), _) => return,
         (Some(JournalState::Unread { since }), _) => {
             let text = format!(
-                "not read since {}, and nothing is mirrored until it can be read: repair the disk, or stop the other process that uses the same data directory",
+                "not read since {}, and nothing is committed until it can be read: repair the disk, or stop the other process that uses the same data directory",
                 times::text(*since)
             );
             let reason = Reason::StorageUnavailable;
@@ -283,7 +283,7 @@ fn journal(observed: &Observed, set: &mut ConditionSet) {
             ConditionStatus::False,
             Reason::StorageUnavailable,
             format!(
-                "since {}: {message}; changes are mirrored, but after a crash their authors would be lost",
+                "since {}: {message}; changes are committed, but after a crash their authors would be lost",
                 times::text(*since)
             ),
         ),

@@ -435,7 +435,7 @@ fn a_branch_whose_journal_is_not_read_yet_is_not_ready_and_says_why() {
     assert!(
         ready
             .message
-            .contains("nothing is mirrored until it can be read"),
+            .contains("nothing is committed until it can be read"),
         "{}",
         ready.message
     );

@@ -186,7 +186,7 @@ fn an_unwritable_journal_is_reported_and_mirroring_continues() {
     })
     .unwrap_or_else(|error| panic!("{error}: {:?}", condition(&env)));
     let message = failure["message"].as_str().unwrap();
-    assert!(message.contains("changes are mirrored"), "{message}");
+    assert!(message.contains("changes are committed"), "{message}");
     let table = env.admin.run(&["get", "gitbranch", "-n", TEAM]).unwrap();
     let (header, row) = table.split_once('\n').unwrap();
     assert!(
