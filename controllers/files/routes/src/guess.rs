@@ -150,7 +150,17 @@ impl<'a> Subject<'a> {
         }
         guesses.lines.extend(line_guess(&node, change));
         if node.takes_keys {
-            guesses.maps.extend(self.map_guesses(&node, change));
+            let (path, new) = innermost(change);
+            guesses
+                .maps
+                .extend(self.map_guesses(&node, &path, new.as_ref()));
+            // Without its only value, a map stays as `{}` unless it is marked as ours.
+            let removes_map = new.is_none() && path != change.path;
+            if removes_map {
+                guesses
+                    .maps
+                    .extend(self.map_guesses(&node, &change.path, None));
+            }
         }
 
         let inner = nested(node.value);
@@ -182,13 +192,12 @@ impl<'a> Subject<'a> {
         }
     }
 
-    /// Takes a map for each map above the change that contains it.
-    fn map_guesses(&self, node: &Node<'_>, change: &Change) -> Vec<Guess> {
+    /// Takes a map for each map above the changed path that contains it.
+    fn map_guesses(&self, node: &Node<'_>, path: &[Step], new: Option<&Value>) -> Vec<Guess> {
         let is_empty = node.value.is_null() || *node.value == json!({});
         if !node.value.is_object() && !is_empty {
             return Vec::new();
         }
-        let (path, new) = innermost(change);
         let own_key = node.path.last().and_then(Step::key);
 
         let mut guesses = Vec::new();
@@ -206,7 +215,7 @@ impl<'a> Subject<'a> {
             };
             if fits && rest[0].key().is_some() && !hides_values_text(node.value, rest) {
                 let fit = 2 * same + usize::from(has_same_key);
-                let places = self.places_in(node.value, (outer, rest), new.as_ref());
+                let places = self.places_in(node.value, (outer, rest), new);
                 guesses.extend(
                     places
                         .into_iter()

@@ -63,11 +63,15 @@ impl Producer for Parent {
     }
 }
 
-/// Returns the parent's values after one value of the child is set, or why they stay.
 fn set(values: &str, key: &str, value: Value) -> Result<String, String> {
+    edit(values, |own| own[key] = value)
+}
+
+/// Returns the parent's values after those of the child are changed, or why they stay.
+fn edit(values: &str, change: impl FnOnce(&mut Value)) -> Result<String, String> {
     let (before, others) = applications(values);
     let mut after = before.clone();
-    after["spec"]["source"]["helm"]["valuesObject"][key] = value;
+    change(&mut after["spec"]["source"]["helm"]["valuesObject"]);
 
     let result = with_tree([], |empty| {
         let files = Overlay::new(empty, &Files::from([(file(), Some(values.into()))]));
@@ -96,6 +100,13 @@ fn the_line_beside_the_childs_name_is_changed() {
 fn a_new_key_goes_into_the_map_that_the_child_contains() {
     let expected = format!("{VALUES}      replicas: 3\n");
     assert_eq!(set(VALUES, "replicas", json!(3)), Ok(expected));
+}
+
+#[test]
+fn a_map_goes_with_its_only_value() {
+    let with_map = format!("{VALUES}      probe:\n        path: /ready\n");
+    let remove = |own: &mut Value| drop(own.as_object_mut().unwrap().remove("probe"));
+    assert_eq!(edit(&with_map, remove), Ok(VALUES.to_owned()));
 }
 
 #[test]
