@@ -18,7 +18,7 @@ use testkit::Workbench;
 use super::flags::paths;
 
 /// Installations in which, between them, every value has an object to change.
-fn installations() -> [Value; 3] {
+fn installations() -> [Value; 4] {
     let on = json!({"enabled": true});
     let everything = json!({
         "attribution": {"enabled": true, "admission": on}, "networkPolicy": on, "persistence": on,
@@ -34,7 +34,9 @@ fn installations() -> [Value; 3] {
         "service": {"type": "ExternalName", "externalName": "localhost"},
         "rbac": {"watchTypes": {"mode": "selected", "selected": selected}},
     });
-    [everything, alternatives, json!({})]
+    // Only a Pod without a volume of its own waits for its successor.
+    let with_webhook = json!({"attribution": {"admission": on}});
+    [everything, alternatives, json!({}), with_webhook]
 }
 
 /// Returns a value that differs from the present one and fits its schema.
