@@ -17,9 +17,9 @@ use crate::save::{
     describe_refusals,
 };
 
-/// How long a save waits for its author's removal in a shared folder to be told from an applier's.
-const PARKED_WAIT: Millis = 30_000;
-const PARKED_RECHECK: Millis = 250;
+/// How much longer a save waits for the folder's applier: to be read, or to be ruled out as the cause of a removal.
+const APPLIER_WAIT: Millis = 30_000;
+const APPLIER_RECHECK: Millis = 250;
 const STILL_PARKED: &str = "a removal is still waiting for the folder's applier to finish or to be read; it is written afterwards";
 /// How long an outcome that nobody collects is kept, and how long a recovered save waits for its target.
 const RETENTION: Millis = 3_600_000;
@@ -286,8 +286,9 @@ impl Saves {
         let mut settled = Vec::new();
         for mut waiting in expired {
             let parked = parked_since(&waiting.accepted.save);
-            if parked.is_some_and(|since| now.monotonic < since + PARKED_WAIT) {
-                waiting.until = now.monotonic + PARKED_RECHECK;
+            let awaits_removal = parked.is_some_and(|since| now.monotonic < since + APPLIER_WAIT);
+            if awaits_removal || awaits_first_reading(now, targets, &waiting.accepted) {
+                waiting.until = now.monotonic + APPLIER_RECHECK;
                 self.waiting.push(waiting);
                 continue;
             }
@@ -526,6 +527,17 @@ pub(super) fn is_by(save: &Save, author: &Author) -> bool {
         (Author::Actor(_), _) | (_, Author::Actor(_)) => false,
         _ => true,
     }
+}
+
+/// Returns whether a save waits for its target's appliers to be read. The folder is refused until then, after each start.
+fn awaits_first_reading(now: Now, targets: &Targets, accepted: &AcceptedSave) -> bool {
+    let save = &accepted.save;
+    let overdue = now
+        .wall
+        .saturating_sub(accepted.arrived)
+        .saturating_sub(save.window.attach_timeout);
+    let target = targets.get(&save.target);
+    overdue < APPLIER_WAIT && target.is_some_and(|it| it.folder.waits_for_appliers())
 }
 
 /// Returns why the target's edits do not reach Git, which a "nothing to commit" result would hide.

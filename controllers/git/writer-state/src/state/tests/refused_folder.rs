@@ -34,7 +34,7 @@ pub(super) fn issues() -> Vec<model::Refusal> {
 
 impl Simulation {
     /// Ends the running cycle with a scan of the folder at this commit. Every draft and pending write is refused.
-    fn end_with_scan(&mut self, commit: char, state: FolderState) {
+    pub(super) fn end_with_scan(&mut self, commit: char, state: FolderState) {
         let request = self.running.take().unwrap();
         let commit = Some(CommitId::new(commit.to_string().repeat(40)).unwrap());
         let drafts = request.drafts.iter().map(|draft| DraftOutcome {

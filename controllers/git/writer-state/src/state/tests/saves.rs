@@ -251,6 +251,31 @@ fn a_save_fails_on_a_suspended_target_and_on_a_released_branch() {
 }
 
 #[test]
+fn a_save_waits_a_while_for_the_appliers_to_be_read() {
+    let mut unread = refused_folder::issues();
+    unread[0].code = model::RefusalCode::AppliersUnknown;
+    unread[0].message = "the applier has not been read yet".to_owned();
+    let mut sim = Simulation::settled();
+    let BranchMessage::ConfigureTarget(mut moved) = config("a") else {
+        unreachable!("a configuration was asked for")
+    };
+    moved.folder = FolderPath::new("elsewhere").unwrap();
+    sim.send(BranchMessage::ConfigureTarget(moved));
+    sim.end_with_scan('1', FolderState::Refused(unread));
+
+    sim.save(save("too-early", "alice"));
+    sim.advance(30_000);
+    sim.save(save("in-time", "bob"));
+    sim.advance(6_000);
+    assert!(sim.failure("too-early").contains("has not been read"));
+    assert_eq!(sim.status("in-time"), SaveStatus::WaitingForWindow);
+
+    sim.end_with_scan('2', FolderState::Accepted);
+    sim.drain();
+    assert_eq!(sim.result("in-time"), (SaveResult::NoWindow, None));
+}
+
+#[test]
 fn after_a_kill_a_save_is_on_the_remote_once_with_its_window() {
     for (has_window, is_closed, has_landed) in [
         (true, false, false),
