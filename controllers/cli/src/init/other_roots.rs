@@ -36,7 +36,7 @@ pub(super) fn note(coverage: &Coverage, script: &mut Script) {
     }
     if let Some((root, count)) = counts.into_iter().max_by_key(|(_, count)| *count) {
         script.comment(&format!(
-            "{root} has the files of {count} application(s), so their edits are refused. If it should change with this cluster, pass --shared-with={root}."
+            "{root} also deploys the files of {count} application(s), so their edits become overrides or are refused. If it should change with this cluster, pass --shared-with={root}."
         ));
     }
 

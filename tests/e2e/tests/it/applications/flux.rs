@@ -99,14 +99,15 @@ fn each_edit_reaches_its_own_folder(company: &Company) -> Result<()> {
     )?;
     company.wait_for(&format!("kubectl get gitchanges -n {OPERATOR_NAMESPACE} -o jsonpath='{{.items[?(@.spec.object)].status.state}}'"), &["Pushed"; 6].join(" "))?;
 
-    company.run("kubectl label limitrange defaults -n shop only=in-staging; kubectl create configmap stray -n shop --from-literal=belongs=nowhere")?;
+    // Production deploys the same file, so the edit becomes an override in staging's Kustomization.
+    company.run("kubectl label limitrange defaults -n shop only=in-staging --as=ada --as-group=system:masters")?;
+    company.wait_for_commit("in-staging", "clusters/staging/")?;
+    company.run("kubectl create configmap stray -n shop --from-literal=belongs=nowhere")?;
     company.wait_for_row("infrastructure", "the root clusters/production")?;
-    company.wait_for(&format!("kubectl get refusals -n {OPERATOR_NAMESPACE} -o jsonpath='{{.items[*].spec.object.name}}'"), "stray defaults")?;
+    company.wait_for(&format!("kubectl get refusals -n {OPERATOR_NAMESPACE} -o jsonpath='{{.items[*].spec.object.name}}'"), "stray")?;
     ensure!(company.condition("Ready")? == "True" && company.run(PRODUCTION)? == production);
 
-    company.run(
-        "kubectl label limitrange defaults -n shop only-; kubectl delete configmap stray -n shop",
-    )?;
+    company.run("kubectl delete configmap stray -n shop")?;
     company.wait_for(
         &format!("kubectl get refusals -n {OPERATOR_NAMESPACE} -o name"),
         "",
@@ -290,7 +291,7 @@ fn one_command_covers_staging_and_leaves_production_alone() -> Result<()> {
         let said = company.init("--prune")?;
         ensure!(
             said.contains("Kustomization flux-system/mail (apps/worker/staging/mail)")
-                && said.contains("Not covered:\n  Kustomization flux-system/infrastructure (infrastructure)\nWhy:"),
+                && said.contains("Partly covered:\n  Kustomization flux-system/infrastructure (infrastructure): 1 of 3 objects\nWhy:"),
             "{said}"
         );
         company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
