@@ -328,7 +328,8 @@ impl Changes {
                 .refused
                 .get(id)
                 .or(additions.omission(verdict, id))
-                .or(opaque.map(|it| &it.refusal));
+                .or(opaque.map(|it| &it.refusal))
+                .filter(|_| !additions.restored.contains(id));
             let cause = refusal
                 .map(|it| Cause {
                     is_of_several: counts[id] > 1,

@@ -95,6 +95,12 @@ pub(super) fn fields_that_the_applier_supplies_are_refused_and_others_written(
     suite.client.patch(&folder.config_map("db"), both);
     folder.wait_in_git("db", "shape", "round");
     wait_explained(&folder, SUPPLIED_BY_APPLIER, "db");
+
+    // The first value ends the report, although the editor now manages the field. It still is not Git's.
+    folder.edit("db", "size", "huge");
+    folder.wait_condition(&folder.target_path(), "InSync", "True", "");
+    folder.edit("db", "size", "medium");
+    wait_explained(&folder, SUPPLIED_BY_APPLIER, "db");
     let mut expected = folder.small("db");
     expected["data"]["shape"] = json!("round");
     assert_eq!(*folder.git().get("db"), expected);

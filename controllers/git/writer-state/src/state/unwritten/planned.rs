@@ -6,6 +6,7 @@ use std::sync::Arc;
 use model::{Delivery, Now, Operation, Refusal, RefusalCode, ResourceId, Snapshot};
 use status_store::{Unwritten, UnwrittenKind};
 
+use super::undone::is_not_from_git;
 use super::{entries, is_planned};
 use crate::cycle::Verdict;
 use crate::state::{Draft, DraftKind, TargetState};
@@ -19,6 +20,8 @@ pub(in crate::state) struct Additions {
     pub(in crate::state) opaque_edits: BTreeMap<ResourceId, Unwritten>,
     /// The objects of other appliers whose edits are all undone.
     pub(in crate::state) undone: Vec<ResourceId>,
+    /// The objects that have the values again which their applier supplies. A further edit of those is still refused.
+    pub(in crate::state) restored: BTreeSet<ResourceId>,
     /// The objects whose change is written, and whose omission is an earlier change's.
     standing: BTreeSet<ResourceId>,
 }
@@ -162,12 +165,16 @@ impl TargetState {
                     note.fields = edited;
                 }
                 let is_elsewhere = note.as_ref().is_some_and(super::is_applied_elsewhere);
-                let noted = self.noted_elsewhere(planned.id);
+                let may_undo = note.as_ref().is_some_and(is_not_from_git);
+                let noted = self.noted_as_not_from_git(planned.id);
                 let is_news = self.note_change(change, note.take());
-                if is_elsewhere && self.end_undone(change, &noted) {
+                let is_undone = may_undo && self.end_undone(change, &noted);
+                if is_undone && is_elsewhere {
                     additions.undone.push(planned.id.clone());
+                } else if is_undone {
+                    additions.restored.insert(planned.id.clone());
                 }
-                is_news
+                is_news && !is_undone
             }
             (None, note) => note.take().is_some_and(|note| self.note_found(note)),
         };

@@ -1,10 +1,11 @@
-//! Ends the note of an object that another applier deploys, when an editor puts the first value back.
+//! Ends the note of a value that does not come from Git, when an editor puts the first value back.
 //!
-//! Git has nothing to compare such an object with, and the editor stays its field's manager.
+//! That is a value that the applier supplies, or any of an object that another applier deploys. Git has nothing to
+//! compare it with, and the editor stays its field's manager.
 
 use std::collections::BTreeMap;
 
-use model::edit::OldValue;
+use model::edit::{Old, OldValue};
 use model::{Change, Delivery, RefusalCode, ResourceId};
 use status_store::Unwritten;
 
@@ -17,13 +18,18 @@ pub(in crate::state) fn is_applied_elsewhere(entry: &Unwritten) -> bool {
     entry.refusal.code == RefusalCode::AppliedElsewhere && super::is_note(entry)
 }
 
+pub(super) fn is_not_from_git(entry: &Unwritten) -> bool {
+    use RefusalCode::{AppliedElsewhere, SuppliedByApplier};
+    matches!(entry.refusal.code, AppliedElsewhere | SuppliedByApplier) && super::is_note(entry)
+}
+
 impl TargetState {
-    /// Returns the fields that an object of another applier has a note for.
-    pub(super) fn noted_elsewhere(&self, id: &ResourceId) -> Vec<String> {
+    /// Returns the fields of an object that have such a note.
+    pub(super) fn noted_as_not_from_git(&self, id: &ResourceId) -> Vec<String> {
         let notes = self
             .record
             .of_object(id)
-            .filter(|entry| is_applied_elsewhere(entry));
+            .filter(|entry| is_not_from_git(entry));
         notes.flat_map(|note| note.fields.clone()).collect()
     }
 
@@ -46,6 +52,8 @@ impl TargetState {
         for old in edit.old_values() {
             let new = old.field.get(&live);
             match first.iter().position(|known| known.field == old.field) {
+                // A removal must not pass for the return to a value that is unknown.
+                Some(at) if first[at].old == Old::NotFromGit => {}
                 Some(at) if first[at].value() == new => undone.push(name_of(&first.remove(at))),
                 Some(_) => {}
                 // Its first value was lost with a restart.
@@ -58,7 +66,7 @@ impl TargetState {
         // A masked name may stand for several fields.
         undone.retain(|name| first.iter().all(|other| name_of(other) != *name));
 
-        self.end_noted_fields(id, &undone, is_applied_elsewhere);
-        !self.record.has(id, is_applied_elsewhere)
+        self.end_noted_fields(id, &undone, is_not_from_git);
+        !self.record.has(id, is_not_from_git)
     }
 }
