@@ -83,18 +83,7 @@ impl Site for PlainHelm {
     }
 
     fn search_files(&self, scanner: &LeakScanner) {
-        // The journal has an edit until the cycle of its push has ended.
-        testkit::wait::until_ok("an empty journal", testkit::wait::GENEROUS, || {
-            for journal in std::fs::read_dir(self.env.data_folder().join("journals"))? {
-                let bytes = std::fs::read(journal?.path()).unwrap_or_default();
-                anyhow::ensure!(
-                    !String::from_utf8_lossy(&bytes).contains("Upsert"),
-                    "an edit is pending"
-                );
-            }
-            Ok(())
-        })
-        .unwrap();
+        planted::wait_until_nothing_is_pending(&self.env.data_folder());
         scanner.check_objects(self.env.repository.path());
         scanner.check_folder(self.env.logs());
     }
