@@ -76,6 +76,8 @@ pub(super) struct Report {
     pub(super) edit: Option<Arc<Edit>>,
     /// Whether a plan has written all of it, and found no secret in its values.
     pub(super) is_checked: bool,
+    /// Whether it follows an edit that Git lacks, and so may bring back a value of the applier that is no longer live.
+    pub(super) may_restore: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -106,6 +108,7 @@ struct Plan {
     cause: Option<Arc<Cause>>,
     is_autoscalers: bool,
     is_without_secrets: bool,
+    may_restore: bool,
     /// Whether another target writes or reports it, and so has the only result.
     is_left_to_other_target: bool,
 }
@@ -117,6 +120,7 @@ impl Open {
             report: self.report.clone(),
             edit: self.edit.clone(),
             is_checked: plan.is_written && plan.cause.is_none() && plan.is_without_secrets,
+            may_restore: plan.may_restore,
         }
     }
 
@@ -321,7 +325,7 @@ impl Changes {
             *counts.entry(id.clone()).or_default() += 1;
         });
 
-        let mut checked = Vec::new();
+        let (mut checked, mut seen) = (Vec::new(), BTreeSet::new());
         self.update(&draft.numbers, |id, Open { report, plan, .. }| {
             let opaque = additions.opaque_edits.get(id);
             let refusal = verdict
@@ -337,11 +341,14 @@ impl Changes {
                 })
                 .or_else(|| details.left_out.get(id).cloned())
                 .or_else(|| verdict.retained.contains(id).then(retained));
+            let is_first_in_window = seen.insert(id.clone());
             *plan = Plan {
                 is_written: written.contains(id),
                 cause: cause.map(Arc::new),
                 is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
-                is_without_secrets: details.without_secrets.contains(id),
+                is_without_secrets: details.without_secrets.contains(id)
+                    && !additions.restored.contains(id),
+                may_restore: !is_first_in_window || additions.edited_before.contains(id),
                 is_left_to_other_target: details.is_left_to_other_target(id),
             };
             report.values_file = details.values_files.get(id).cloned();

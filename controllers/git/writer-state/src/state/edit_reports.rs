@@ -84,6 +84,7 @@ fn complete<'a, C: std::ops::Deref<Target = TargetConfig> + 'a>(
         mut report,
         edit,
         is_checked,
+        may_restore,
     }: Report,
     config: impl Fn(&TargetKey) -> Option<&'a C>,
 ) -> ChangeReport {
@@ -120,6 +121,8 @@ fn complete<'a, C: std::ops::Deref<Target = TargetConfig> + 'a>(
         (true, _) => Trust::All,
         // She may have pasted a secret, which only the plan finds.
         (false, _) if is_pending && config.may_name_secrets() => Trust::NoText,
+        // The old object lacks a secret that an earlier edit has replaced, so it cannot show that this one repeats it.
+        (false, true) if may_restore => Trust::NoText,
         (false, true) => Trust::NewText,
         (false, false) => Trust::All,
     };

@@ -131,7 +131,7 @@ impl<'e> Values<'e> {
     }
 
     /// Returns the changed lines below the name of each field. Old lines that are not trusted are left out, and what
-    /// the new ones repeat of them is hidden.
+    /// the new ones repeat of them is hidden. If no text is trusted, all lines are.
     pub(super) fn diff(&self) -> String {
         let (old_runs, mut text) = (self.old_runs(), String::new());
         for (field, name) in self.fields().zip(self.names) {
@@ -146,11 +146,9 @@ impl<'e> Values<'e> {
             text += &format!("{name}\n");
 
             // The check finds where a credential begins, but not how many lines it has.
-            if values
-                .iter()
-                .flatten()
-                .any(|it| self.has_credential(&all_text(it)))
-            {
+            let mut present = values.iter().flatten();
+            let has_credential = present.any(|it| self.has_credential(&all_text(it)));
+            if has_credential || (hides_old && self.trust == Trust::NoText) {
                 for (sign, _) in ['-', '+'].iter().zip(values).filter(|it| it.1.is_some()) {
                     text += &format!("{sign} {HIDDEN}\n");
                 }
@@ -300,6 +298,13 @@ mod tests {
             false,
         );
         assert_eq!(diff, ".data.ini\n- b=2\n+ b=3\n");
+    }
+
+    #[test]
+    fn without_trust_a_diff_has_no_text() {
+        let (edit, names) = edit(json!({"a": "other"}), json!({"a": "kettle/orchard"}));
+        let diff = Values::of(&edit, &names, Trust::NoText).diff();
+        assert_eq!(diff, ".data.a\n- (hidden)\n+ (hidden)\n");
     }
 
     #[test]

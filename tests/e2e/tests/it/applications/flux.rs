@@ -410,3 +410,58 @@ fn what_is_not_written_stays_reported_across_applies() -> Result<()> {
     let result = scenario();
     company.explain(result)
 }
+
+#[test]
+#[ignore = "suite flux"]
+fn putting_a_substituted_secret_back_ends_its_refusal_and_shows_it_nowhere() -> Result<()> {
+    // It does not look like a credential, which would be masked for that alone.
+    const SECRET: &str = "kettle91orchard";
+    let (company, _flux) = deploy()?;
+    let set_url = |change: &str, states: &str| {
+        company.run_as(
+            "ada",
+            &format!("kubectl set env deploy/web -n shop PUBLIC_URL{change}"),
+        )?;
+        let path = "{.items[?(@.spec.object)].status.state}";
+        company.wait_for(
+            &format!(
+                "kubectl get gitchanges -n shop -o jsonpath='{path}' | xargs -n1 | uniq -c | xargs"
+            ),
+            states,
+        )
+    };
+    let scenario = || {
+        company.run(&format!(
+            "kubectl create secret generic backend -n flux-system --from-literal=DSN={SECRET}"
+        ))?;
+        company.push(
+            r"sed -i '0,/substituteFrom:/s//&\n      - {kind: Secret, name: backend}/' clusters/staging/apps.yaml
+            sed -i 's|https://shop.${DOMAIN}|x-${DSN}|' apps/web/base/deployment.yaml",
+        )?;
+        company.run(FETCH)?;
+        let original = format!("x-{SECRET}");
+        company.wait_for(
+            "kubectl get deploy/web -n shop -o jsonpath={..env[1].value}",
+            &original,
+        )?;
+        company.init("")?;
+        company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
+
+        set_url("=x-other", "1 NotWritten")?;
+        wait_for_refusals(&company, "SuppliedByApplier", "web")?;
+        set_url(&format!("={original}"), "1 NotWritten 1 Unchanged")?;
+        wait_for_refusals(&company, "SuppliedByApplier", "")?;
+
+        let records = company.run("kubectl get gitchanges -A -o yaml")?;
+        ensure!(!records.contains(SECRET), "{records}");
+
+        // What the removal replaces is an editor's value, so the return to it undoes nothing.
+        set_url("=x-other", "1 NotWritten 1 Unchanged 1 NotWritten")?;
+        set_url("-", "1 NotWritten 1 Unchanged 2 NotWritten")?;
+        set_url("=x-other", "1 NotWritten 1 Unchanged 3 NotWritten")?;
+        wait_for_refusals(&company, "SuppliedByApplier", "web")?;
+        ensure!(company.our_commits()? == 0);
+        Ok(())
+    };
+    company.explain(scenario())
+}

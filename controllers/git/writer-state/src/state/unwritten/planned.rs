@@ -22,6 +22,8 @@ pub(in crate::state) struct Additions {
     pub(in crate::state) undone: Vec<ResourceId>,
     /// The objects that have the values again which their applier supplies. A further edit of those is still refused.
     pub(in crate::state) restored: BTreeSet<ResourceId>,
+    /// The objects that already had an unwritten edit, in a folder that people own.
+    pub(in crate::state) edited_before: BTreeSet<ResourceId>,
     /// The objects whose change is written, and whose omission is an earlier change's.
     standing: BTreeSet<ResourceId>,
 }
@@ -163,6 +165,10 @@ impl TargetState {
                 }
                 if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
                     note.fields = edited;
+                }
+                let is_unwritten = |it: &Unwritten| super::is_note(it) && !it.refusal.waits;
+                if self.record.has(planned.id, is_unwritten) {
+                    additions.edited_before.insert(planned.id.clone());
                 }
                 let is_elsewhere = note.as_ref().is_some_and(super::is_applied_elsewhere);
                 let may_undo = note.as_ref().is_some_and(is_not_from_git);

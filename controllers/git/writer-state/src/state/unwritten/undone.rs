@@ -58,6 +58,11 @@ impl TargetState {
                 Some(_) => {}
                 // Its first value was lost with a restart.
                 None if noted.contains(&name_of(old)) => {}
+                // A part of it, or what surrounds it, was edited before. So its old value is an editor's too.
+                None if was_edited(first, noted, old) => first.push(OldValue {
+                    field: old.field.clone(),
+                    old: Old::NotFromGit,
+                }),
                 // One commit window has both the edit and its undo.
                 None if new.is_some() && old.value() == new => undone.push(name_of(old)),
                 None => first.push(old.clone()),
@@ -69,4 +74,9 @@ impl TargetState {
         self.end_noted_fields(id, &undone, is_not_from_git);
         !self.record.has(id, is_not_from_git)
     }
+}
+
+fn was_edited(first: &[OldValue], noted: &[String], old: &OldValue) -> bool {
+    first.iter().any(|known| known.field.overlaps(&old.field))
+        || noted.iter().any(|name| old.field.overlaps_text(name))
 }
