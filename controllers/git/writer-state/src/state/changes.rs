@@ -76,7 +76,7 @@ pub(super) struct Report {
     pub(super) edit: Option<Arc<Edit>>,
     /// Whether a plan has written all of it, and found no secret in its values.
     pub(super) is_checked: bool,
-    /// Whether it follows an edit that Git lacks, and so may bring back a value of the applier that is no longer live.
+    /// Whether it may follow an edit that Git lacks, and so bring back a value of the applier that is no longer live.
     pub(super) may_restore: bool,
 }
 
@@ -108,7 +108,8 @@ struct Plan {
     cause: Option<Arc<Cause>>,
     is_autoscalers: bool,
     is_without_secrets: bool,
-    may_restore: bool,
+    /// Whether no earlier edit of its object is unwritten. Without a plan that is not known.
+    is_first_edit: bool,
     /// Whether another target writes or reports it, and so has the only result.
     is_left_to_other_target: bool,
 }
@@ -120,7 +121,7 @@ impl Open {
             report: self.report.clone(),
             edit: self.edit.clone(),
             is_checked: plan.is_written && plan.cause.is_none() && plan.is_without_secrets,
-            may_restore: plan.may_restore,
+            may_restore: !plan.is_first_edit,
         }
     }
 
@@ -348,7 +349,7 @@ impl Changes {
                 is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
                 is_without_secrets: details.without_secrets.contains(id)
                     && !additions.restored.contains(id),
-                may_restore: !is_first_in_window || additions.edited_before.contains(id),
+                is_first_edit: is_first_in_window && !additions.edited_before.contains(id),
                 is_left_to_other_target: details.is_left_to_other_target(id),
             };
             report.values_file = details.values_files.get(id).cloned();

@@ -452,14 +452,21 @@ fn putting_a_substituted_secret_back_ends_its_refusal_and_shows_it_nowhere() -> 
         set_url(&format!("={original}"), "1 NotWritten 1 Unchanged")?;
         wait_for_refusals(&company, "SuppliedByApplier", "")?;
 
-        let records = company.run("kubectl get gitchanges -A -o yaml")?;
-        ensure!(!records.contains(SECRET), "{records}");
-
         // What the removal replaces is an editor's value, so the return to it undoes nothing.
         set_url("=x-other", "1 NotWritten 1 Unchanged 1 NotWritten")?;
         set_url("-", "1 NotWritten 1 Unchanged 2 NotWritten")?;
         set_url("=x-other", "1 NotWritten 1 Unchanged 3 NotWritten")?;
         wait_for_refusals(&company, "SuppliedByApplier", "web")?;
+
+        // No plan sees an edit during a pause.
+        company.run_as("ada", "kubectl reverser pause deploy/web -n shop")?;
+        set_url(
+            &format!("={original}"),
+            "1 NotWritten 1 Unchanged 4 NotWritten",
+        )?;
+
+        let records = company.run("kubectl get gitchanges -A -o yaml")?;
+        ensure!(!records.contains(SECRET), "{records}");
         ensure!(company.our_commits()? == 0);
         Ok(())
     };

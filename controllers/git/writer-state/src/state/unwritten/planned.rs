@@ -6,7 +6,7 @@ use std::sync::Arc;
 use model::{Delivery, Now, Operation, Refusal, RefusalCode, ResourceId, Snapshot};
 use status_store::{Unwritten, UnwrittenKind};
 
-use super::undone::is_not_from_git;
+use super::undone::{is_not_from_git, is_unwritten_edit};
 use super::{entries, is_planned};
 use crate::cycle::Verdict;
 use crate::state::{Draft, DraftKind, TargetState};
@@ -166,13 +166,12 @@ impl TargetState {
                 if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
                     note.fields = edited;
                 }
-                let is_unwritten = |it: &Unwritten| super::is_note(it) && !it.refusal.waits;
-                if self.record.has(planned.id, is_unwritten) {
+                if self.record.has(planned.id, is_unwritten_edit) {
                     additions.edited_before.insert(planned.id.clone());
                 }
                 let is_elsewhere = note.as_ref().is_some_and(super::is_applied_elsewhere);
                 let may_undo = note.as_ref().is_some_and(is_not_from_git);
-                let noted = self.noted_as_not_from_git(planned.id);
+                let noted = self.unwritten_fields(planned.id);
                 let is_news = self.note_change(change, note.take());
                 let is_undone = may_undo && self.end_undone(change, &noted);
                 if is_undone && is_elsewhere {

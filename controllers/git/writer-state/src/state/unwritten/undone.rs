@@ -23,13 +23,17 @@ pub(super) fn is_not_from_git(entry: &Unwritten) -> bool {
     matches!(entry.refusal.code, AppliedElsewhere | SuppliedByApplier) && super::is_note(entry)
 }
 
+pub(super) fn is_unwritten_edit(entry: &Unwritten) -> bool {
+    super::is_note(entry) && !entry.refusal.waits
+}
+
 impl TargetState {
-    /// Returns the fields of an object that have such a note.
-    pub(super) fn noted_as_not_from_git(&self, id: &ResourceId) -> Vec<String> {
+    /// Returns the fields of an object that have an editor's value, for whatever reason.
+    pub(super) fn unwritten_fields(&self, id: &ResourceId) -> Vec<String> {
         let notes = self
             .record
             .of_object(id)
-            .filter(|entry| is_not_from_git(entry));
+            .filter(|entry| is_unwritten_edit(entry));
         notes.flat_map(|note| note.fields.clone()).collect()
     }
 
@@ -56,7 +60,7 @@ impl TargetState {
                 Some(at) if first[at].old == Old::NotFromGit => {}
                 Some(at) if first[at].value() == new => undone.push(name_of(&first.remove(at))),
                 Some(_) => {}
-                // Its first value was lost with a restart.
+                // Its first value was lost with a restart, or replaced during a pause.
                 None if noted.contains(&name_of(old)) => {}
                 // A part of it, or what surrounds it, was edited before. So its old value is an editor's too.
                 None if was_edited(first, noted, old) => first.push(OldValue {
