@@ -2337,6 +2337,11 @@ spec:
                       - object
                       type: object
                     type: array
+                  namespaces:
+                    description: With spec.appliers, the namespaces to which the roots and their descendants deploy, unless they are more than 2000. With appliers, they serve after a restart until the branch has been fetched.
+                    items:
+                      type: string
+                    type: array
                   refusedFields:
                     description: The first 64 edited fields that are refused because Git does not supply them or their object, or they are from a pause.
                     items:

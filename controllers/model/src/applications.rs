@@ -13,7 +13,7 @@ use crate::{ApplierBuild, ApplierOwner, FolderPath, RepoPath, ResourceId, Target
 pub struct Applications {
     /// `None` for a command.
     pub target: Option<TargetKey>,
-    /// Whether the appliers have been listed. Until then, edits wait.
+    /// Whether the appliers have been listed. Until then, edits are recorded and wait for their plan.
     pub are_known: bool,
     /// The covered appliers that deploy to each namespace.
     pub namespaces: BTreeMap<String, Vec<ApplierOwner>>,
@@ -23,9 +23,13 @@ pub struct Applications {
     /// The covered Applications whose every source Argo CD reports as a directory or a kustomization of the branch.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub with_plain_sources: BTreeSet<ApplierOwner>,
-    /// The namespaces to which a root or a descendant deploys, covered or not.
+    /// The namespaces to which a root or a descendant deploys, covered or not. Until the appliers are listed, those
+    /// that the status has recorded; if it has none, any namespace may be reached.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub reached_namespaces: BTreeSet<String>,
+    /// The listed appliers that are not covered, and their HelmReleases.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub uncovered: BTreeSet<ApplierOwner>,
     /// The folders of other targets, which are never written.
     pub held: Vec<FolderPath>,
     /// The builds of the live appliers that deploy files of the branch elsewhere, or are not covered.
@@ -75,23 +79,32 @@ impl Applications {
 
     /// Returns whether the editors of an object have anything to do with this target. Others are not warned.
     pub fn concerns(&self, id: &ResourceId, applier: Option<&ApplierOwner>) -> bool {
-        let is_reached = |namespace: &str| {
-            self.reached_namespaces.contains(namespace) || self.namespaces.contains_key(namespace)
-        };
-        let has_reached_release = matches!(applier, Some(ApplierOwner::HelmRelease { namespace, .. }) if is_reached(namespace));
+        let has_reached_release = matches!(applier, Some(ApplierOwner::HelmRelease { namespace, .. }) if self.may_reach(namespace));
         has_reached_release
             || id
                 .namespace
                 .as_ref()
-                .is_none_or(|it| is_reached(it.as_str()))
+                .is_none_or(|namespace| self.may_reach(namespace.as_str()))
+    }
+
+    fn may_reach(&self, namespace: &str) -> bool {
+        let is_nothing_known = !self.are_known && self.reached_namespaces.is_empty();
+        is_nothing_known
+            || self.reached_namespaces.contains(namespace)
+            || self.namespaces.contains_key(namespace)
     }
 
     /// Returns whether an object names no applier, and is in a namespace to which no covered one deploys.
     pub fn ignores(&self, id: &ResourceId, applier: Option<&ApplierOwner>) -> bool {
-        self.are_known
-            && matches!(applier, None | Some(ApplierOwner::Manager { .. }))
-            && id.namespace.is_some()
-            && self.neighbours_of(id).is_empty()
+        let (None | Some(ApplierOwner::Manager { .. }), Some(namespace)) = (applier, &id.namespace)
+        else {
+            return false;
+        };
+        if self.are_known {
+            self.neighbours_of(id).is_empty()
+        } else {
+            !self.may_reach(namespace.as_str())
+        }
     }
 }
 

@@ -223,6 +223,10 @@ pub struct Sharing {
     /// Whether the folder has existed in Git. If a commit removes it, it is not created again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub folder_found: Option<bool>,
+    /// With spec.appliers, the namespaces to which the roots and their descendants deploy, unless they are more than 2000.
+    /// With appliers, they serve after a restart until the branch has been fetched.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub namespaces: Vec<String>,
     /// The types that spec.appliers.watch has found in the inventories, as RESOURCE.GROUP.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub inventory_types: Vec<String>,

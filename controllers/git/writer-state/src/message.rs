@@ -186,9 +186,15 @@ impl TargetConfig {
         index_key(&self.folder, self.applications())
     }
 
+    /// Returns whether it has `spec.appliers`, and those have not been listed.
+    pub fn awaits_appliers(&self) -> bool {
+        self.applications().is_some_and(|all| !all.are_known)
+    }
+
     /// Returns whether an applier or a chart may put a secret into the name of a field.
     pub fn may_name_secrets(&self) -> bool {
         self.capture.helm.is_some()
+            || self.awaits_appliers()
             || self
                 .coordination
                 .as_ref()

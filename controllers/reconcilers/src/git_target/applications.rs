@@ -13,12 +13,12 @@ use model::{ApplierOwner, FolderPath, Scope, Sharing};
 use policy::{ConditionSet, Verdict};
 
 use super::observe::{Candidate, Observed, candidate};
-use super::{admission, gates};
+use super::{admission, gates, last_known};
 use crate::context::Stores;
 use crate::object_key::NamespacedName;
 
 /// How many appliers the status lists.
-const MAX_LISTED: usize = 1000;
+pub(super) const MAX_LISTED: usize = 1000;
 
 /// Returns the KubeProvider of the cluster in which a target's appliers run, if that is another.
 pub(crate) fn hub_of(target: &GitTarget) -> Option<NamespacedName> {
@@ -135,6 +135,9 @@ pub(super) fn covered_by_others(observed: &Observed) -> BTreeSet<ApplierOwner> {
         covered
             .filter_map(|it| Some((it.kind.as_str(), it.namespace.as_deref()?, it.name.as_str()))),
     );
+    if observed.findings.coverage.is_none() {
+        return last_known::covered_by_others(observed, &covered);
+    }
     let is_covered = |row: &&Row| {
         let applier = &row.applier;
         covered.contains(&(
@@ -150,8 +153,12 @@ pub(super) fn covered_by_others(observed: &Observed) -> BTreeSet<ApplierOwner> {
         .iter()
         .flat_map(|coverage| &coverage.rows);
     let others = rows.filter(|row| !row.is_covered).filter(is_covered);
-    let marks = others.flat_map(|row| std::iter::once(&row.owner).chain(&row.releases));
-    marks.cloned().collect()
+    others.flat_map(marks_of).collect()
+}
+
+/// Returns what an applier and its HelmReleases mark their objects with.
+fn marks_of(row: &Row) -> impl Iterator<Item = ApplierOwner> {
+    std::iter::once(&row.owner).chain(&row.releases).cloned()
 }
 
 fn folder_of(target: &Candidate) -> Option<(FolderPath, String)> {
@@ -257,6 +264,14 @@ pub(super) fn complete(observed: &Observed, sharing: &mut Sharing) {
             .clone_from(&coverage.reached_namespaces);
         applications.other_builds.clone_from(&coverage.other_builds);
         applications.live = Some(Arc::clone(&coverage.live));
+        let uncovered = coverage.rows.iter().filter(|row| !row.is_covered);
+        applications.uncovered = uncovered.flat_map(marks_of).collect();
+        // A HelmRelease that has moved may still be in the inventory of its former parent.
+        for mark in coverage.covered().flat_map(marks_of) {
+            applications.uncovered.remove(&mark);
+        }
+    } else {
+        applications.reached_namespaces = last_known::namespaces(observed);
     }
     (sharing.has_no_applier, sharing.has_only_values) = (false, false);
     sharing.applications = Some(Arc::new(applications));

@@ -13,8 +13,8 @@ use policy::SourceScope;
 use source::catalog::exclusion::is_excluded;
 use source::{ItemDeclaration, RuleDeclaration};
 
-use super::applications;
 use super::observe::Observed;
+use super::{applications, last_known};
 
 /// Each type with whether it is namespaced.
 type Types = BTreeSet<(TypeId, bool)>;
@@ -38,13 +38,21 @@ fn deployed(observed: &Observed) -> Option<(&Coverage, Vec<&ServedType>)> {
             .deployed()
             .map(|it| (it.group.as_str(), it.kind.as_str())),
     );
+    Some((coverage, served_types(observed, &kinds)?))
+}
+
+/// Returns the served types of these groups and kinds, as far as they can be mirrored.
+fn served_types<'a>(
+    observed: &'a Observed,
+    kinds: &BTreeSet<(&str, &str)>,
+) -> Option<Vec<&'a ServedType>> {
     let served = observed.types.as_deref()?.types.iter();
     let mut types = Vec::from_iter(served.filter(|served| {
         kinds.contains(&(&*served.type_id.group, served.kind.as_str()))
             && !is_excluded(&served.type_id, &[])
     }));
     types.dedup_by_key(|served| &served.type_id);
-    Some((coverage, types))
+    Some(types)
 }
 
 /// Returns the types to watch: those in the status and those deployed now, without the ones that lack their opt-in.
@@ -173,9 +181,13 @@ pub(super) fn rules(observed: &Observed, grant: &SourceScope) -> Vec<RuleDeclara
 
 /// Returns what is deployed and not watched, so that only its metadata shows an edit.
 pub(super) fn unwatched(observed: &Observed, grant: &SourceScope) -> Vec<(ServedType, Scope)> {
-    let (Some(settings), Some((_, deployed)), Some(watches)) = (
+    let deployed = match deployed(observed) {
+        Some((_, types)) => Some(types),
+        None => served_types(observed, &last_known::unwatched_kinds(observed)),
+    };
+    let (Some(settings), Some(deployed), Some(watches)) = (
         settings(observed),
-        deployed(observed),
+        deployed,
         applications::watches(observed),
     ) else {
         return Vec::new();

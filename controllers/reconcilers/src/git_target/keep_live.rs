@@ -9,7 +9,7 @@ use crds::git_target::Hold;
 use model::{ApplierOwner, Namespace};
 use policy::{ConditionSet, ConditionStatus, NamespaceUnion};
 
-use super::{applications, observe};
+use super::{applications, gates, observe};
 use crate::context::Context;
 use crate::convert::times;
 use crate::object_key::NamespacedName;
@@ -122,6 +122,7 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
         missing_grant(observed, keep_live),
         missing_right(observed, keep_live),
         missing_reviews(keep_live),
+        missing_coverage(observed),
         missing_store(keep_live),
     ];
     let (reasons, causes): (Vec<_>, Vec<_>) = problems.into_iter().flatten().unzip();
@@ -142,6 +143,11 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
             ConditionStatus::Unknown,
             Reason::Checking,
             "the operator's rights and its webhook have not been checked yet".to_owned(),
+        ),
+        None if lacks_coverage(observed) => (
+            ConditionStatus::Unknown,
+            Reason::Checking,
+            "no edit is protected until the appliers have been listed".to_owned(),
         ),
         None if protects => (
             ConditionStatus::True,
@@ -200,10 +206,12 @@ fn missing_right(observed: &observe::Observed, keep_live: &Observed) -> Option<(
         .as_ref()
         .filter(|_| keep_live.is_local);
     let refused = keep_live.report.refusals.iter().map(|(applier, _)| applier);
+    let last_known = observed.findings.last_known.iter();
     let mut appliers = observed
         .findings
         .appliers
         .keys()
+        .chain(last_known.flat_map(|coverage| &coverage.covered))
         .chain(refused)
         .filter(|it| !matches!(it, ApplierOwner::Manager { .. }));
     if appliers.any(|applier| rights.is_some_and(|rights| !rights.suffice_for(applier))) {
@@ -240,6 +248,23 @@ fn missing_reviews(keep_live: &Observed) -> Option<(Reason, String)> {
         Some(WebhookStatus::Pending | WebhookStatus::Received) => return None,
     };
     Some((reason, cause.to_owned()))
+}
+
+/// Returns whether the target has `spec.appliers`, and knows neither what they cover nor what they last covered.
+fn lacks_coverage(observed: &observe::Observed) -> bool {
+    let findings = &observed.findings;
+    observed.subject.object.spec.appliers.is_some()
+        && findings.coverage.is_none()
+        && findings.last_known.is_none()
+}
+
+/// An edit is protected only if a watch delivers it, and a watch does not start while it waits for an applier's role.
+fn missing_coverage(observed: &observe::Observed) -> Option<(Reason, String)> {
+    let failure = observed.findings.failure.as_ref()?;
+    let has_waiting_watch = gates::current_streams(observed)
+        .is_some_and(|current| current.streaming() < current.streams.len());
+    let message = format!("new edits are not protected until the appliers can be read: {failure}");
+    (lacks_coverage(observed) || has_waiting_watch).then_some((Reason::ApplierReadFailed, message))
 }
 
 fn missing_store(keep_live: &Observed) -> Option<(Reason, String)> {

@@ -14,6 +14,7 @@ mod helm;
 mod in_sync;
 mod inventory;
 mod keep_live;
+mod last_known;
 mod layout;
 mod observe;
 pub(crate) mod observers;

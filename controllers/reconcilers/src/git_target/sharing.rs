@@ -51,7 +51,7 @@ pub(super) fn is_owned(observed: &Observed) -> bool {
 }
 
 /// Returns the status, unless it is about another branch or the target has stopped sharing.
-fn recorded_status(observed: &Observed) -> Option<&GitTargetStatus> {
+pub(super) fn recorded_status(observed: &Observed) -> Option<&GitTargetStatus> {
     let target = &observed.subject.object;
     let branch = observed
         .subject
@@ -164,13 +164,7 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
             let is_kept = state != ApplierState::Unreadable
                 && (is_declared || state != ApplierState::OtherSource);
             (is_kept && claimed.as_ref().is_none_or(|claimed| *claimed == applier)).then_some(())?;
-            let owner = match listed.tracking_name.clone() {
-                Some(instance) => ApplierOwner::ArgoCd { instance },
-                None => ApplierOwner::Flux {
-                    namespace: applier.namespace.clone(),
-                    name: applier.name.clone(),
-                },
-            };
+            let owner = mark_of(listed)?;
             let path = listed
                 .path
                 .as_deref()
@@ -191,7 +185,20 @@ pub(super) fn recorded_findings(observed: &Observed) -> Findings {
         });
     Findings {
         appliers: appliers.collect(),
+        last_known: super::last_known::coverage(observed).map(Into::into),
         ..Findings::default()
+    }
+}
+
+/// Returns what an applier in the status marks its objects with. A ResourceSet is no applier.
+pub(super) fn mark_of(listed: &FolderApplier) -> Option<ApplierOwner> {
+    match listed.tracking_name.clone() {
+        Some(instance) => Some(ApplierOwner::ArgoCd { instance }),
+        None if listed.kind == ApplierKind::Flux.applier_kind() => Some(ApplierOwner::Flux {
+            namespace: listed.namespace.clone()?,
+            name: listed.name.clone(),
+        }),
+        None => None,
     }
 }
 
@@ -236,6 +243,7 @@ pub(super) fn status(observed: &Observed) -> (DetectedApplier, Option<crd::Shari
     if observed.subject.object.spec.appliers.is_some() {
         sharing.appliers = applications::status(observed).unwrap_or(sharing.appliers);
         super::inventory::record(observed, &mut sharing);
+        super::last_known::record(observed, &mut sharing);
     } else if observed.lookup.is_some() {
         let appliers = observed.findings.appliers.iter().take(MAX_APPLIERS);
         sharing.appliers = appliers

@@ -19,6 +19,7 @@ use status_store::{
 use supervisor::TargetEncryption;
 
 mod in_sync;
+mod last_known;
 mod sharing;
 
 use super::decide::{Decision, Mirror, decide};

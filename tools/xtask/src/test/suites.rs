@@ -22,6 +22,7 @@ const PREVIOUS_COMMIT: &str = "6c82ef129284f20ca72c873dd79477dfed64161f";
 pub(super) const SLOW_END_TO_END: &[&str] = &[
     "admission::a_broken", "admission::deletions::", "admission::entries", "admission::failed",
     "admission::shared_folder::", "admission::warnings::", "adopted_folder::", "attribution::a_waiting",
+    "applications::outage::",
     "attribution::authors_survive", "bursts::", "chart::admission::an_upgrade", "chart::cluster::an_installation",
     "chart::cluster::the_api_server", "chart::cluster::the_journal", "chart::lifetime::", "claims::", "defaults::",
     "encrypted::an_unusable", "front_proxy::no_request", "github_app::", "guides::the_guide_to",

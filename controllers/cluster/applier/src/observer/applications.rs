@@ -118,7 +118,8 @@ impl Observer {
                 && listing.listed_at < self.work_started
                 && row.is_none_or(|row| row.followed.is_some() || row.has_root)
         };
-        if self.listing.as_ref().is_none_or(may_be_covered) {
+        let has_stand_in = self.state.borrow().last_known().is_some();
+        if !has_stand_in && self.listing.as_ref().is_none_or(may_be_covered) {
             self.list(false).await?;
             if self.publish().await {
                 // The branch writer has to learn of it.
@@ -170,14 +171,14 @@ impl Observer {
         let (Some(roots), listed_at) = (self.subject.roots.clone(), Instant::now()) else {
             return Ok(());
         };
+        // Without a commit, each retry would list all appliers in vain.
+        let inspection = self.host.inspection_of(&self.subject.target).await;
+        let inspection = inspection
+            .filter(|inspection| inspection.base().is_some())
+            .ok_or(Unread::NoCommit)?;
         let census = Census::read(&self.api(), roots.namespaces.as_deref())
             .await
             .map_err(Unread::Failed)?;
-        let inspection = self
-            .host
-            .inspection_of(&self.subject.target)
-            .await
-            .ok_or(Unread::NoCommit)?;
         let base = inspection.base().ok_or(Unread::NoCommit)?;
 
         if let Some(known) = &mut self.listing {
@@ -310,6 +311,7 @@ impl Observer {
                     .replace(Arc::clone(coverage))
                     .as_ref()
                     != Some(coverage);
+                state.findings.last_known = None;
                 let before = std::mem::take(&mut state.findings.appliers);
                 for row in &coverage.rows {
                     if row.is_covered && row.followed.is_some() {

@@ -15,6 +15,8 @@ pub struct Findings {
     pub of_several_clusters: Vec<String>,
     /// With `spec.appliers`, once the appliers are listed.
     pub coverage: Option<std::sync::Arc<applier_api::coverage::Coverage>>,
+    /// Until then, what an earlier list has left in the status.
+    pub last_known: Option<std::sync::Arc<super::LastKnownCoverage>>,
 }
 
 /// The last read of one applier.

@@ -11,7 +11,7 @@ use model::{
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 
-use super::Findings;
+use super::{Findings, LastKnownCoverage};
 
 /// How long an applier is taken not to apply the folder before its next write has it read again.
 const OTHER_VALID_FOR: Duration = Duration::from_secs(10);
@@ -96,7 +96,17 @@ impl State {
         self.sharing.as_ref().is_some_and(|it| !it.has_no_applier)
     }
 
+    /// Returns the coverage that stands in for the real one, once the first list has failed for a while.
+    pub(super) fn last_known(&self) -> Option<&LastKnownCoverage> {
+        let last_known = self.findings.last_known.as_deref();
+        last_known.filter(|_| !self.is_starting)
+    }
+
     fn role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {
+        // A HelmRelease has the role of its parent, which a lookup finds.
+        if let Some(last_known) = self.last_known().filter(|_| owner.kind().is_some()) {
+            return Some(last_known.role(owner));
+        }
         match owner {
             _ if self.ignores_appliers => Some(ApplierRole::Own),
             ApplierOwner::HelmRelease { .. } if !self.edits_helm_values => Some(ApplierRole::Other),
@@ -144,7 +154,7 @@ impl State {
             Some(Sharing {
                 applications: Some(applications),
                 ..
-            }) if !applications.are_known => false,
+            }) if !applications.are_known => self.last_known().is_some(),
             Some(sharing) if !sharing.has_no_applier => {
                 let is_listed = |applier| {
                     let applications = sharing.applications.as_ref();
@@ -300,6 +310,43 @@ mod tests {
             handle.role(&owner, true).now_or_never(),
             Some(ApplierRole::Other)
         );
+    }
+
+    /// Returns the handle of a target with `spec.appliers` whose first list has failed.
+    fn without_commit(last_known: Option<LastKnownCoverage>) -> Handle {
+        let (handle, _asked) = unanswered();
+        handle.confirm(Some(&Sharing {
+            applications: Some(std::sync::Arc::default()),
+            ..Sharing::default()
+        }));
+        handle
+            .state
+            .send_modify(|state| state.findings.last_known = last_known.map(Into::into));
+        handle
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn without_a_commit_the_last_known_coverage_gives_the_roles() {
+        use ApplierRole::{Other, Own};
+        let named = |name: &str| ApplierOwner::ArgoCd {
+            instance: name.to_owned(),
+        };
+        for (is_truncated, expected) in [(false, [Own, Other, Other]), (true, [Own, Other, Own])] {
+            let handle = without_commit(Some(LastKnownCoverage {
+                covered: [named("covered")].into(),
+                uncovered: [named("uncovered")].into(),
+                is_truncated,
+            }));
+            let roles = ["covered", "uncovered", "unlisted"]
+                .map(|name| handle.role(&named(name), true).now_or_never());
+            assert_eq!(roles, expected.map(Some));
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn without_a_commit_and_a_last_known_coverage_no_role_is_guessed() {
+        let handle = without_commit(None);
+        assert!(timeout(LONG, handle.role(&owner(), true)).await.is_err());
     }
 
     #[tokio::test(start_paused = true)]

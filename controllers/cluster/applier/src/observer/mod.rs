@@ -8,6 +8,7 @@ mod clusters;
 mod findings;
 mod handle;
 mod instances;
+mod last_known;
 mod read;
 mod releases;
 mod report;
@@ -20,7 +21,7 @@ use std::time::Duration;
 use model::observation::{ApplierState, Reading};
 use model::{ApplierOwner, CommitId};
 use tokio::sync::{mpsc, watch};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout_at};
 
 pub use applier_api::coverage::{ClusterNames, Coverage, OptIn, Row, Watches};
 
@@ -29,6 +30,7 @@ pub use self::findings::{Findings, Found};
 use self::handle::State;
 pub use self::handle::{Clients, Handle, Subject};
 pub use self::instances::DeploymentList;
+pub use self::last_known::LastKnownCoverage;
 use self::read::Unread;
 use self::report::Link;
 pub use self::secrets::SecretReader;
@@ -83,7 +85,7 @@ impl Observer {
     /// Creates an observer that starts from what the target's status has recorded.
     pub fn new(subject: Subject, recorded: Findings, host: Arc<dyn Host>) -> (Self, Handle) {
         let state = watch::Sender::new(State {
-            is_starting: !recorded.appliers.is_empty(),
+            is_starting: !recorded.appliers.is_empty() || recorded.last_known.is_some(),
             ignores_appliers: subject.ignores_appliers,
             edits_helm_values: subject.edits_helm_values,
             has_roots: subject.roots.is_some(),
@@ -153,9 +155,23 @@ impl Observer {
                 self.host.wake_target(&self.subject.target).await;
             }
             if let Some(since) = since {
-                tokio::time::sleep((since.elapsed() / 2).clamp(FIRST_RETRY, MAX_RETRY_DELAY)).await;
+                let delay = (since.elapsed() / 2).clamp(FIRST_RETRY, MAX_RETRY_DELAY);
+                Box::pin(self.back_off(Instant::now() + delay)).await;
             }
         }
+    }
+
+    /// Waits for the next attempt. The last known coverage needs nothing from Git, so it answers the watches meanwhile.
+    async fn back_off(&mut self, until: Instant) {
+        while self.state.borrow().last_known().is_some() {
+            // A mark that fails stays asked, and the next attempt reports it.
+            let _failed = self.answer_lookups().await;
+            match timeout_at(until, self.lookups.recv()).await {
+                Ok(Some(owner)) => drop(self.asked.insert(owner)),
+                Ok(None) | Err(_) => return,
+            }
+        }
+        sleep_until(until).await;
     }
 
     /// Waits until something is to be read. Returns `false` once the handle is dropped.

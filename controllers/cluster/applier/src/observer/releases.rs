@@ -44,6 +44,9 @@ impl Observer {
     }
 
     async fn applies_folder(&mut self, owner: &ApplierOwner) -> Result<bool, Unread> {
+        if let Some(last_known) = self.state.borrow().last_known() {
+            return Ok(owner.kind().is_some() && last_known.role(owner) == ApplierRole::Own);
+        }
         if let ApplierOwner::Flux { .. } = owner {
             self.set_role(owner, false);
         }

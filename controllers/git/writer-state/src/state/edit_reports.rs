@@ -17,7 +17,11 @@ impl BranchState {
             self.changes.note_failing_push(|| outage.cause());
         }
 
-        let config = |target: &TargetKey| self.targets.get(target).map(|state| &state.config);
+        // After a start during a Git outage, an unresolved push holds the settings back, and editors still need their rows.
+        let config = |target: &TargetKey| {
+            let configured = self.targets.get(target).map(|state| &*state.config);
+            self.recovery.held_config(target).or(configured)
+        };
         // `may_name_secrets` is a risk, not a permission: a field name may contain a secret. Such names are masked,
         // also if the target is gone.
         let taken = self
@@ -79,14 +83,14 @@ impl Progress for BranchState {
 
 /// Adds the values of an edit, so that its editor can undo or repeat it. A report keeps its `edit` part only with
 /// `capture: Edits`.
-fn complete<'a, C: std::ops::Deref<Target = TargetConfig> + 'a>(
+fn complete<'a>(
     Report {
         mut report,
         edit,
         is_checked,
         may_restore,
     }: Report,
-    config: impl Fn(&TargetKey) -> Option<&'a C>,
+    config: impl Fn(&TargetKey) -> Option<&'a TargetConfig>,
 ) -> ChangeReport {
     let config = config(&report.target).filter(|config| config.capture.edits_only);
     let (Some(config), Some(details), ChangeSubject::Object(id, _)) =

@@ -104,6 +104,7 @@ impl BranchState {
             return effects.push(Effect::RunCycle(Box::new(request)));
         }
 
+        self.settle_uncovered_drafts();
         self.screen_drafts();
         self.defer_later_drafts();
         self.mark_late_writes(now);

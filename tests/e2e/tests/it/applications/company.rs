@@ -58,8 +58,17 @@ impl Company {
 
     /// Installs the chart as the README does, so that authors come from the admission webhook.
     pub(crate) fn with_webhook() -> Result<Self> {
+        Self::with_rights(&json!({"userRoles": true}))
+    }
+
+    /// The same, with the mutating webhook that protects edits.
+    pub(crate) fn with_keep_live() -> Result<Self> {
+        Self::with_rights(&json!({"userRoles": true, "keepLive": true}))
+    }
+
+    fn with_rights(rbac: &Value) -> Result<Self> {
         let options = EnvOptions {
-            values: json!({"attribution": {"admission": {"enabled": true}}, "rbac": {"userRoles": true}, "kubeProvider": {"allowedGitTargets": null}}),
+            values: json!({"attribution": {"admission": {"enabled": true}}, "rbac": rbac, "kubeProvider": {"allowedGitTargets": null}}),
             ..EnvOptions::default()
         };
         let control_plane = ControlPlane::builder()

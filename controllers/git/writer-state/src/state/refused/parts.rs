@@ -85,7 +85,11 @@ impl BranchState {
         edits
     }
 
-    pub(super) fn window_part(&self, window: &Draft, keeps: impl Fn(&ResourceId) -> bool) -> Draft {
+    pub(in crate::state) fn window_part(
+        &self,
+        window: &Draft,
+        keeps: impl Fn(&ResourceId) -> bool,
+    ) -> Draft {
         let entries = Vec::from_iter(
             window
                 .entries()

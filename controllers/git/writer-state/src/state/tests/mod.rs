@@ -13,6 +13,7 @@ mod retries;
 mod saves;
 mod shutdown;
 mod simulation;
+mod uncovered;
 mod unwritten;
 mod windows;
 

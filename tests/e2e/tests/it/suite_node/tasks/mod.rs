@@ -8,6 +8,7 @@ mod configuration;
 mod credentials;
 mod developer;
 mod helm;
+mod outage;
 mod platform;
 mod pull_requests;
 mod readme;
@@ -57,6 +58,7 @@ fn the_readme_leads_to_a_commit() -> Result<()> {
         ("README: install", readme::install),
         ("README: init and edit", readme::edit),
         ("hot fix", readme::hot_fix),
+        ("new Pod in a Git outage", outage::new_pod),
         ("existing Secret", credentials::existing_secret),
         ("one team", trial::one_team),
         ("deploy key", credentials::deploy_key),

@@ -22,6 +22,8 @@ pub(super) const SSH_URL: &str = "ssh://git@git.example.com:2222/keeper/platform
 /// The URL in `examples/flux`.
 pub(super) const EXAMPLE_URL: &str = "https://git.example.com/acme/platform.git";
 pub(super) const STATUS: &str = "kubectl reverser status";
+/// Where TLS ends, behind [`Platform::git_route`].
+const TLS_PORT: u16 = 3443;
 
 pub(super) struct Platform<'a> {
     pub(super) node: &'a Node,
@@ -33,6 +35,8 @@ pub(super) struct Platform<'a> {
     pub(super) alice: Shell,
     /// Has the role `edit` in `data`.
     pub(super) bob: Shell,
+    /// The way to `https://git.example.com`; cut it for an outage.
+    pub(super) git_route: Forwarder,
     _servers: (Flux, TlsProxy, Forwarder),
 }
 
@@ -43,7 +47,11 @@ impl<'a> Platform<'a> {
         let trust = site::load_image(node, &authority)?;
         let gitea = Gitea::start()?;
         let keys = authority.issue_server(&["git.example.com"])?;
-        let https = TlsProxy::at((node::ADDRESS, 443), &keys, gitea.http_address())?;
+        let https = TlsProxy::at((node::ADDRESS, TLS_PORT), &keys, gitea.http_address())?;
+        let git_route = Forwarder::at(
+            (node::ADDRESS, 443),
+            &format!("{}:{TLS_PORT}", node::ADDRESS),
+        )?;
         let ssh = Forwarder::at((node::ADDRESS, 2222), &gitea.ssh_address().to_string())?;
         let bot = gitea.create_account("reverser")?;
         gitea.create_repository(REPOSITORY, &bot)?;
@@ -76,6 +84,7 @@ impl<'a> Platform<'a> {
             admin,
             alice: Shell::new("alice", &node.user("alice")?)?,
             bob: Shell::new("bob", &node.user("bob")?)?,
+            git_route,
             _servers: (flux, https, ssh),
         })
     }
