@@ -58,10 +58,19 @@ fn the_readme_leads_to_a_commit() -> Result<()> {
         ("README: install", readme::install),
         ("README: init and edit", readme::edit),
         ("hot fix", readme::hot_fix),
-        ("new Pod in a Git outage", outage::new_pod),
         ("existing Secret", credentials::existing_secret),
         ("one team", trial::one_team),
         ("deploy key", credentials::deploy_key),
+    ])
+}
+
+#[test]
+#[ignore = "suite node"]
+fn fixes_outlast_a_git_outage_in_a_new_pod() -> Result<()> {
+    run(&[
+        ("README: install", readme::install),
+        ("README: init and edit", readme::edit),
+        ("new Pod in a Git outage", outage::new_pod),
     ])
 }
 
