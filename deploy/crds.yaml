@@ -3,6 +3,8 @@
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: gitproviders.configbutler.ai
 spec:
   group: configbutler.ai
@@ -396,6 +398,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: gitbranches.configbutler.ai
 spec:
   group: configbutler.ai
@@ -784,6 +788,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: kubeproviders.configbutler.ai
 spec:
   group: configbutler.ai
@@ -1212,6 +1218,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: gittargets.configbutler.ai
 spec:
   group: configbutler.ai
@@ -2546,6 +2554,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: watchrules.configbutler.ai
 spec:
   group: configbutler.ai
@@ -2795,6 +2805,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: clusterwatchrules.configbutler.ai
 spec:
   group: configbutler.ai
@@ -3043,6 +3055,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: gitreceivers.configbutler.ai
 spec:
   group: configbutler.ai
@@ -3208,6 +3222,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: commitrequests.configbutler.ai
 spec:
   group: configbutler.ai
@@ -3427,6 +3443,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: fluxclaims.configbutler.ai
 spec:
   group: configbutler.ai
@@ -3730,6 +3748,8 @@ spec:
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: argocdclaims.configbutler.ai
 spec:
   group: configbutler.ai

@@ -49,6 +49,12 @@ pub const GROUP: &str = "configbutler.ai";
 /// The one version that is served and stored.
 pub const VERSION: &str = "v1alpha3";
 
+/// Label of our CRDs. The Go operator of the same name has CRDs of the same names.
+pub const IMPLEMENTATION_LABEL: &str = "configbutler.ai/implementation";
+
+/// The value of [`IMPLEMENTATION_LABEL`].
+pub const IMPLEMENTATION: &str = "rust";
+
 /// Annotation that requests a reconcile whenever its value changes.
 pub const REQUESTED_AT: &str = "reconcile.configbutler.ai/requestedAt";
 

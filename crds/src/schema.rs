@@ -141,6 +141,10 @@ pub(crate) fn conditions(_: &mut SchemaGenerator) -> Schema {
 /// Returns the CRD of a kind as it is printed and installed.
 pub(crate) fn crd<K: CustomResourceExt>(columns: &[Column]) -> CustomResourceDefinition {
     let mut crd = K::crd();
+    crd.metadata.labels.get_or_insert_default().insert(
+        crate::IMPLEMENTATION_LABEL.to_owned(),
+        crate::IMPLEMENTATION.to_owned(),
+    );
     for version in &mut crd.spec.versions {
         let columns = columns.iter().copied().map(Column::definition).collect();
         version.additional_printer_columns = Some(columns);

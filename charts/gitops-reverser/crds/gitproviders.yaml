@@ -3,6 +3,8 @@
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
+  labels:
+    configbutler.ai/implementation: rust
   name: gitproviders.configbutler.ai
 spec:
   group: configbutler.ai

@@ -171,7 +171,11 @@ rendering without a cluster counts as a first installation.
 {{- end }}
 {{- end }}
 
-{{/* Not empty when the cluster has CRDs of another version of this chart. Always empty without a cluster. */}}
+{{/*
+Not empty when the cluster has CRDs of another version of this chart, or may have.
+
+Argo CD allows no lookup, but names the cluster's APIs. CRDs without the views of a running operator may be anybody's.
+*/}}
 {{- define "gitops-reverser.crdsDiffer" -}}
 {{- $found := false }}
 {{- $differ := false }}
@@ -180,6 +184,9 @@ rendering without a cluster counts as a first installation.
 {{- $installed := lookup $ours.apiVersion $ours.kind "" $ours.metadata.name }}
 {{- $found = or $found (not (empty $installed)) }}
 {{- $differ = or $differ (ne (dig "spec" "versions" list $installed | toJson) (toJson $ours.spec.versions)) }}
+{{- $differ = or $differ (not (dig "metadata" "labels" "configbutler.ai/implementation" "" $installed)) }}
 {{- end }}
-{{- if and $found $differ }}yes{{ end }}
+{{- $apis := .Capabilities.APIVersions }}
+{{- $unknown := and (not $found) ($apis.Has "configbutler.ai/v1alpha3") (not ($apis.Has "views.configbutler.ai/v1alpha1")) }}
+{{- if or (and $found $differ) $unknown }}yes{{ end }}
 {{- end }}

@@ -1,5 +1,9 @@
-{{/* Refuses what the schema cannot see: values that contradict each other. */}}
+{{/* Refuses what the schema cannot see: values that contradict each other, and another operator's CRDs. */}}
 {{- define "gitops-reverser.validate" -}}
+{{- /* Without rbac.create, the installer may lack the right to read CRDs, and lookup would fail. */}}
+{{- if .Values.rbac.create }}
+{{- include "gitops-reverser.validateCrds" . }}
+{{- end }}
 {{- include "gitops-reverser.validateReplicas" . }}
 {{- include "gitops-reverser.validateListeners" . }}
 {{- if and (not .Values.serviceAccount.create) (not .Values.serviceAccount.name) }}
@@ -30,6 +34,27 @@
 {{- end }}
 {{- if .Values.quickstart.enabled }}
 {{- include "gitops-reverser.validateQuickstart" . }}
+{{- end }}
+{{- end }}
+
+{{/* The rule is that of the subcommand upgrade-crds, which decides where lookup has no cluster. */}}
+{{- define "gitops-reverser.validateCrds" -}}
+{{- $annotation := "controller-gen.kubebuilder.io/version" }}
+{{- $label := "configbutler.ai/implementation" }}
+{{- range $path, $_ := .Files.Glob "crds/*.yaml" }}
+{{- $ours := $.Files.Get $path | fromYaml }}
+{{- $installed := lookup $ours.apiVersion $ours.kind "" $ours.metadata.name }}
+{{- $own := "rust" }}
+{{- $implementation := dig "metadata" "labels" $label $own $installed }}
+{{- $mark := "" }}
+{{- if hasKey (dig "metadata" "annotations" dict $installed) $annotation }}
+{{- $mark = printf "annotation %s" $annotation }}
+{{- else if ne $implementation $own }}
+{{- $mark = printf "label %s=%s" $label $implementation }}
+{{- end }}
+{{- if $mark }}
+{{- fail (printf "the installed %s belongs to another operator, probably the Go operator of the same name, because it has the %s. The two cannot share a cluster. See docs/operations/go-operator.md" $ours.metadata.name $mark) }}
+{{- end }}
 {{- end }}
 {{- end }}
 

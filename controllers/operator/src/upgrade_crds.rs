@@ -1,7 +1,7 @@
 //! The subcommand `upgrade-crds`, which the chart runs before an upgrade or a reinstallation.
 //!
 //! The API server drops every field that a CRD does not declare. A CRD is therefore replaced only by one that has all
-//! of its versions and fields.
+//! of its versions and fields, and never if it belongs to another operator.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -16,6 +16,8 @@ use kube::runtime::wait::{Condition, conditions};
 use kube::{Api, ResourceExt};
 
 const FIELD_MANAGER: &str = "gitops-reverser";
+/// The annotation that the generator of the Go operator gives each CRD.
+const GO_GENERATOR: &str = "controller-gen.kubebuilder.io/version";
 const POLL: Duration = Duration::from_millis(200);
 /// The limit for the whole command, well within Helm's five minutes for a hook.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -78,17 +80,37 @@ async fn apply(api: &Api<Crd>, name: &str, ours: &Crd) -> kube::Result<()> {
 }
 
 fn decide(installed: Option<&Crd>, ours: &Crd) -> Result<Step> {
+    if let Some(mark) = installed.and_then(foreign_mark) {
+        bail!(
+            "no CRD was changed: the installed {} belongs to another operator, probably the Go operator of the same \
+             name, because it has the {mark}. Replacing it could drop fields of that operator's objects. \
+             See docs/operations/go-operator.md",
+            ours.name_any()
+        );
+    }
     let (present, wanted) = (installed.map(fields).unwrap_or_default(), fields(ours));
     match present.difference(&wanted).next() {
         None => Ok(Step::Apply),
         Some(_) if wanted.is_subset(&present) => Ok(Step::KeepNewer),
         Some(lost) => bail!(
             "no CRD was changed: the installed {} has {lost}, which this build lacks, so objects would lose it. \
-             If it belongs to the Go operator of the same name, see docs/operations/go-operator.md. \
              If the loss is intended, apply deploy/crds.yaml yourself and upgrade again",
             ours.name_any()
         ),
     }
+}
+
+/// Returns what shows that a CRD is not ours. The chart's `validateCrds` has the same rule.
+///
+/// A missing label proves nothing, because our first releases had none. Nor does our label: it stays when the Go
+/// operator's CRD is applied over ours.
+fn foreign_mark(crd: &Crd) -> Option<String> {
+    if crd.annotations().contains_key(GO_GENERATOR) {
+        return Some(format!("annotation {GO_GENERATOR}"));
+    }
+    let implementation = crd.labels().get(crds::IMPLEMENTATION_LABEL)?;
+    (implementation != crds::IMPLEMENTATION)
+        .then(|| format!("label {}={implementation}", crds::IMPLEMENTATION_LABEL))
 }
 
 /// Returns the paths of all fields, each beginning with its version.
@@ -141,6 +163,27 @@ mod tests {
             json!({});
         let declaring = serde_json::from_value(declaring).unwrap();
         assert_eq!(decide(Some(&declaring), &ours).unwrap(), Step::Apply);
+    }
+
+    #[test]
+    fn a_foreign_crd_is_refused_whatever_its_fields() {
+        let ours = crd("v1", &json!({"a": {}}));
+        let (label, generated) = (crds::IMPLEMENTATION_LABEL, json!({GO_GENERATOR: "v0.19.0"}));
+        for (metadata, mark) in [
+            (json!({"annotations": generated}), GO_GENERATOR),
+            (
+                json!({"annotations": generated, "labels": ours.labels()}),
+                GO_GENERATOR,
+            ),
+            (json!({"labels": {label: "go"}}), label),
+        ] {
+            for item_fields in [json!({}), json!({"a": {}}), json!({"a": {}, "b": {}})] {
+                let mut installed = crd("v1", &item_fields);
+                installed.metadata = serde_json::from_value(metadata.clone()).unwrap();
+                let error = decide(Some(&installed), &ours).unwrap_err().to_string();
+                assert!(error.contains(mark), "{error}");
+            }
+        }
     }
 
     #[test]

@@ -93,7 +93,8 @@ fn the_chart_installs_and_uninstalls_without_leftovers() {
     let notes = helm.install(admin, &package, &Release::default(), &json!({}), &[]);
     let notes = notes.unwrap();
     let steps = example(INSTALL, "helm uninstall").lines();
-    let without_comment = |line: &str| format!("  {}\n", line.split('#').next().unwrap().trim());
+    let without_comment =
+        |line: &str| format!("  {}\n", line.split('#').next().unwrap().trim_end());
     let steps: String = steps.map(without_comment).collect();
     assert!(notes.contains(&steps), "no\n{steps}in\n{notes}");
     let installed = inventory(&kubectl).unwrap();

@@ -9,6 +9,7 @@
 mod admission;
 mod cluster;
 mod flags;
+mod foreign_crds;
 mod installed;
 mod journal_store;
 mod keep_live;
