@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use applier_api::census::{Census, Deployed, Name};
 use applier_api::cluster_names::unknown_destination;
-use applier_api::coverage::{ClusterNames, Coverage, Row, Rules, Watches, parentless};
+use applier_api::coverage::{ClusterNames, Coverage, Roots, Row, Rules, Watches};
 use crds::git_target::{InventoryWatch, Routes, UncoveredObjects};
 use deployed::{Index, OwnSources, Source};
 use manifests::folder::{Folder, Joining, TypeCatalog, Usage};
 use model::applications::Applications;
-use model::{FileTree, FolderPath, Namespace, ObjectName, ResourceId, TypeId};
+use model::{FileTree, FolderPath, Namespace, ObjectName, ReadError, ResourceId, TypeId};
 use serde_json::{Value, json};
 
 use super::folder::{Options, Target, base_spec, default_types, has_tokens, set_encryption};
@@ -63,7 +63,16 @@ pub(super) struct Choices {
 }
 
 impl Survey<'_> {
-    /// Returns whether the folder is above several builds, or is a root above one.
+    /// Returns whether the folder is the root of a repository that an applier follows, if only for a values file.
+    pub(super) fn is_deployed_repository(&self) -> bool {
+        let shapes = self.census.appliers.iter().map(|listed| &listed.shape);
+        let mut sources = shapes
+            .flat_map(|shape| &shape.deployments)
+            .flat_map(|deployment| &deployment.source);
+        *self.folder == FolderPath::root() && sources.any(self.is_own_source)
+    }
+
+    /// Returns whether the folder is above several builds.
     pub(super) fn has_several_builds(&self) -> bool {
         let deployments = self
             .census
@@ -80,7 +89,6 @@ impl Survey<'_> {
         let paths = BTreeSet::from_iter(paths.filter(|path| path.is_in(self.folder)));
 
         paths.len() > 1
-            || (*self.folder == FolderPath::root() && paths.iter().any(|path| *path != self.folder))
     }
 
     /// Names the appliers below the folder that would count if their destination were known as this cluster.
@@ -109,13 +117,14 @@ impl Survey<'_> {
         by_destination.into_iter().map(line).collect()
     }
 
-    fn decide(
+    /// Calls `ask` with the rules of a target that has these roots.
+    fn with_rules<T>(
         &self,
         roots: &[String],
         choices: &Choices,
         edits_helm_values: bool,
-        tree: FileTree<'_>,
-    ) -> Result<Coverage, Problem> {
+        ask: impl FnOnce(&Rules<'_>) -> Result<T, ReadError>,
+    ) -> Result<T, Problem> {
         let rules = Rules {
             roots,
             cluster: self.cluster,
@@ -129,52 +138,58 @@ impl Survey<'_> {
             takes_all_routes: choices.takes_all_routes,
             files_at: &|_| None,
         };
+        Ok(ask(&rules).map_err(unread)?)
+    }
+
+    fn decide(
+        &self,
+        roots: &[String],
+        choices: &Choices,
+        edits_helm_values: bool,
+        tree: FileTree<'_>,
+    ) -> Result<Coverage, Problem> {
         // It downloads nothing, so a parent chart with a remote dependency stays unresolved.
         let mut program = helm_runner::Runner::new(helm_runner::Settings::default());
         let mut charts = helm::ParentCharts(&mut program);
-        let helm = edits_helm_values.then_some(&mut charts as _);
-        Ok(Coverage::decide(self.census, &rules, tree, &Index::default(), helm).map_err(unread)?)
+        self.with_rules(roots, choices, edits_helm_values, |rules| {
+            let helm = edits_helm_values.then_some(&mut charts as _);
+            Coverage::decide(self.census, rules, tree, &Index::default(), helm)
+        })
     }
 
-    /// Returns the parentless appliers that lead to this repository, and that only administrators can change.
-    fn roots(&self, choices: &Choices, script: &mut Script) -> Result<Vec<String>, Problem> {
+    /// Returns the stored roots, with those of `--root` or else those that administrators have deployed.
+    fn roots(
+        &self,
+        choices: &Choices,
+        tree: FileTree<'_>,
+        script: &mut Script,
+    ) -> Result<Vec<String>, Problem> {
         let mut known = choices.stored_roots.clone();
         known.retain(|root| !choices.roots.contains(root));
         if !choices.roots.is_empty() {
             return Ok([known, choices.roots.clone()].concat());
         }
-        let shapes = || self.census.appliers.iter().map(|listed| &listed.shape);
-        let follows = |shape: &&applier_api::census::Shape| {
-            shape
-                .deployments
-                .iter()
-                .flat_map(|deployment| &deployment.source)
-                .any(self.is_own_source)
-        };
-        let own = BTreeSet::from_iter(
-            shapes()
-                .filter(follows)
-                .map(|shape| Name::from(&shape.applier)),
-        );
-        let candidates = |counts: &dyn Fn(&Name) -> bool| {
-            let mut names = parentless(self.census, counts);
-            names.retain(|root| {
-                self.census
-                    .descendants(root)
-                    .iter()
-                    .any(|name| own.contains(name))
-            });
-            Vec::from_iter(BTreeSet::from_iter(names.iter().map(Name::key)))
-        };
 
-        let mut found = candidates(&|name| choices.applier_namespaces.contains(&name.namespace));
+        let roots = self.with_rules(&known, choices, false, |rules| {
+            Roots::find(self.census, rules, &choices.applier_namespaces, tree)
+        })?;
+        for root in &roots.trusted {
+            if !choices.applier_namespaces.contains(&root.namespace) {
+                script.note(&format!("{root} is a root, because an applier in the namespace of Flux or Argo CD deploys it."));
+            }
+        }
+        let [mut found, others] = [roots.trusted, roots.unconfirmed]
+            .map(|names| Vec::from_iter(BTreeSet::from_iter(names.iter().map(Name::key))));
         found.retain(|root| !known.contains(root));
+
+        let flags = Vec::from_iter(others.iter().map(|root| format!("--root {root}"))).join(" ");
         if !found.is_empty() || !known.is_empty() {
+            if !others.is_empty() {
+                script.note(&format!("Other appliers follow this repository, but a tenant may have created them. Add those that you trust: {flags}"));
+            }
             return Ok([known, found].concat());
         }
 
-        let others = candidates(&|_| true);
-        let problem = "no root applier of this repository is in the namespace of Flux or Argo CD";
         if others.is_empty() {
             let mut lines = vec![format!(
                 "no Kustomization or Application that you may list deploys {} to this cluster; check --url, --branch and --applier-cluster",
@@ -183,16 +198,13 @@ impl Survey<'_> {
             lines.extend(self.census.denials.iter().cloned());
             return Err(Problem::Input(lines));
         }
+        let problem = format!(
+            "no root applier of this repository is in the namespace of Flux or Argo CD, or is deployed directly from there, and tenants can create appliers too; add those that you trust: {flags}"
+        );
         if choices.is_applied {
-            return Err(format!(
-                "{problem}; name those that you trust with --root: {}",
-                others.join(", ")
-            )
-            .into());
+            return Err(problem.into());
         }
-        script.note(&format!(
-            "Check spec.appliers.roots: {problem}, so the others are listed."
-        ));
+        script.note(&format!("Check spec.appliers.roots: {problem}"));
         Ok(others)
     }
 }
@@ -205,7 +217,7 @@ pub(super) fn target(
     deployed: Option<&Releases<'_>>,
     script: &mut Script,
 ) -> Result<Target, Problem> {
-    let roots = survey.roots(choices, script)?;
+    let roots = survey.roots(choices, tree, script)?;
     let coverage = survey.decide(&roots, choices, deployed.is_some(), tree)?;
     let folder = index(&coverage, choices, tree, &options)?;
     if coverage.covered().next().is_none() {

@@ -8,7 +8,7 @@ use model::Namespace;
 use super::configuration::{Reference, slug};
 use crate::cluster::ClusterFlags;
 
-const AFTER_HELP: &str = "Above several builds, one target covers every application that Flux or Argo CD deploys from there.
+const AFTER_HELP: &str = "Without a folder, or above several builds, one target covers every application that Flux or Argo CD deploys from there.
 
 Without --apply, nothing is changed. Standard output has the objects, for `kubectl apply -f -`. Standard error has the
 commands for the credential and for missing grants.
@@ -32,9 +32,10 @@ Exit codes:
 #[derive(Debug, Clone, Args)]
 #[command(after_help = AFTER_HELP)]
 pub struct Arguments {
-    /// The root of a clone of the repository, or one folder in it, which need not exist yet.
-    #[arg(value_name = "PATH", default_value = ".")]
-    pub(super) path: PathBuf,
+    /// The root of a clone of the repository, or one folder in it, which need not exist yet. Without it, the target
+    /// covers every application in the current directory.
+    #[arg(value_name = "PATH")]
+    pub(super) path: Option<PathBuf>,
     #[command(flatten)]
     pub(super) cluster: ClusterFlags,
     /// Check and store the token from GIT_TOKEN or a prompt, add the grants, create the objects, show the preview, and ask to resume.
@@ -55,8 +56,8 @@ pub struct Arguments {
     /// How long to wait for the target.
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = crate::save::timeout, requires = "apply")]
     pub(super) timeout: std::time::Duration,
-    /// A root applier, ApplicationSet or ResourceSet; * matches any text. Defaults to the parentless ones in the
-    /// namespace of Flux or Argo CD.
+    /// A root applier, ApplicationSet or ResourceSet; * matches any text. Defaults to the topmost ones of this
+    /// repository that are in the namespace of Flux or Argo CD, or that an applier there deploys directly.
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = root, conflicts_with = "namespace")]
     #[arg(help_heading = "What is covered")]
     pub(super) root: Vec<String>,
@@ -80,7 +81,7 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME", value_parser = dns_label)]
     #[arg(help_heading = "Names")]
     pub(super) cluster_name: Option<String>,
-    /// With several applications, remove the documents of deleted objects. That is the default for one folder.
+    /// Remove the documents of deleted objects. That is the default for a folder that you name.
     #[arg(long)]
     #[arg(help_heading = "How edits are written")]
     pub(super) prune: bool,

@@ -3,7 +3,7 @@
 //! `remote` reads the checkout. `folder` derives the target of one folder, and `applications` that of all below it; both use `releases`.
 //! `configuration` and `rules` build the objects, and `setup` reads the cluster for the remaining steps. Those go into a `script`, or to `apply`,
 //! once `access` has tried the credential. For an existing `installation`, `update` turns the flags into patches,
-//! and `unmet` finds those that would have no effect.
+//! and `unmet` finds those that would have no effect. `safeguards` adds what a target for one folder lacks.
 
 mod access;
 mod applications;
@@ -31,6 +31,7 @@ mod readiness;
 mod releases;
 mod remote;
 mod rules;
+mod safeguards;
 mod scene;
 mod schema;
 mod script;
@@ -40,6 +41,7 @@ mod unmet;
 mod update;
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use crds::git_target::Appliers;
 use model::{Namespace, Selector, Sensitivity};
@@ -51,6 +53,7 @@ use self::configuration::{Configuration, Reference, repository_name, slug};
 pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
 pub(crate) use self::folder::default_types;
 use self::installation::Installation;
+use self::safeguards::Missing;
 use self::scene::{Derived, Scene};
 use self::schema::Schema;
 use self::script::Script;
@@ -93,15 +96,17 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         script = blank.clone();
     }
     let (schema, stored) = (Schema::read(&cluster), existing.map(|it| &it.target));
+    let knows_created = schema.knows_prune_mode(prune::CREATED);
+    let missing = Missing::of(arguments, &configuration, stored, knows_created);
+    if let Some(Installation { target, .. }) = &installation {
+        let lacking = Missing::of(arguments, &configuration, Some(target), knows_created);
+        lacking.note(&configuration, target, &mut script);
+    }
+    let arguments = &missing.add_flags(arguments);
+
     let spec = &mut configuration.target.spec;
     schema.remove_unknown(arguments, spec, &mut script)?;
-    prune::choose(
-        arguments,
-        stored,
-        schema.knows_prune_mode(prune::CREATED),
-        spec,
-        &mut script,
-    )?;
+    prune::choose(arguments, stored, knows_created, spec, &mut script)?;
     cleanup::choose(
         arguments,
         stored,
@@ -127,6 +132,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
             configuration: &configuration,
             setup: &setup,
             existing,
+            has_unrequested_changes: existing.is_some() && !missing.is_empty(),
             has_acted: false,
         };
         return run.run(login, &blank);
@@ -154,7 +160,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Config
     let provider_namespace = Namespace::new(kube_provider.namespace.as_str())
         .map_err(|error| format!("--kube-provider: {error}"))?;
 
-    let checkout = Checkout::find(&arguments.path)?;
+    let checkout = Checkout::find(arguments.path.as_deref().unwrap_or(Path::new(".")))?;
     let (url, branch) = remote::upstream(
         &checkout,
         arguments.url.as_deref(),
@@ -204,6 +210,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Config
         branch: &branch,
         has_target: existing.is_some(),
         stored: stored.as_ref(),
+        name: &name,
     };
     let Derived {
         mut target,

@@ -11,6 +11,7 @@ use kube::api::{ListParams, Request};
 use manifests::folder::{Folder, Joining};
 use model::{FileTree, RepositoryUrl};
 use model::{Namespace, ResourceId, wildcard};
+use serde_json::{Value, json};
 
 use super::applications::{self, Choices, Survey};
 use super::configuration::{Hub, Reference};
@@ -21,6 +22,7 @@ use super::{Arguments, appliers, objects, setup};
 use crate::Problem;
 use crate::checkout::Checkout;
 use crate::cluster::Cluster;
+use crate::commands::own_name;
 use crate::deployments::Deployments;
 use crate::disk::Disk;
 
@@ -39,6 +41,8 @@ pub(super) struct Scene<'a> {
     pub(super) has_target: bool,
     /// `spec.appliers` of the existing target.
     pub(super) stored: Option<&'a Appliers>,
+    /// The name of the target.
+    pub(super) name: &'a str,
 }
 
 /// What follows from the checkout and the appliers.
@@ -103,28 +107,39 @@ impl Scene<'_> {
             || !arguments.root.is_empty()
             || cluster.names.has_hub
             || self.stored.is_some();
-        let has_applications =
-            options.namespace.is_none() && (is_asked_for || survey.has_several_builds());
+        let is_default = arguments.path.is_none() || survey.is_deployed_repository();
+        let has_applications = options.namespace.is_none()
+            && (is_asked_for || is_default || survey.has_several_builds());
         // The operator reads the releases in the source cluster.
         let edits_values = !(arguments.no_helm || (has_applications && cluster.names.has_hub));
         let releases = edits_values
             .then(|| Releases::read(cluster, &deployments))
             .transpose()?;
 
+        let of_folder = |options: Options, script: &mut Script| {
+            let (tree, releases) = (disk.tree(), releases.as_ref());
+            let target = self.of_folder(&survey, &deployments, tree, options, releases, script)?;
+            Ok(Derived {
+                applier_namespaces: applier_namespaces_of_folder(&survey, &target),
+                target,
+                hub: None,
+                cluster_name: arguments.cluster_name.clone(),
+            })
+        };
+        if has_applications
+            && !is_asked_for
+            && let Some(existing) = self.existing_folder_target(&options, of_folder, script)
+        {
+            return Ok(existing);
+        }
+
         if !has_applications {
-            let target = self.of_folder(
-                &survey,
-                &deployments,
-                disk.tree(),
-                options,
-                releases.as_ref(),
-                script,
-            );
+            let derived = of_folder(options, script);
             let left_out = match arguments.cluster.namespace {
                 Some(_) => Vec::new(),
                 None => survey.left_out(),
             };
-            return match target {
+            return match derived {
                 Err(Problem::Input(mut lines)) => {
                     lines.extend(census.denials.first().map(|denial| {
                         format!(
@@ -135,14 +150,9 @@ impl Scene<'_> {
                     Err(Problem::Input(lines))
                 }
                 Err(problem) => Err(problem),
-                Ok(target) => {
+                Ok(derived) => {
                     left_out.iter().for_each(|line| script.note(line));
-                    Ok(Derived {
-                        applier_namespaces: applier_namespaces_of_folder(&survey, &target),
-                        target,
-                        hub: None,
-                        cluster_name: arguments.cluster_name.clone(),
-                    })
+                    Ok(derived)
                 }
             };
         }
@@ -153,7 +163,14 @@ impl Scene<'_> {
             options,
             releases.as_ref(),
             script,
-        )?;
+        )
+        .map_err(|problem| match problem {
+            Problem::Input(mut lines) if !is_asked_for => {
+                lines.extend(how_to_get_a_folder_target(&survey));
+                Problem::Input(lines)
+            }
+            problem => problem,
+        })?;
         let hub = self.hub(&survey);
         // A HelmRelease can be in any namespace, also in a later one.
         let applier_namespaces = hub.as_ref().map_or_else(
@@ -184,6 +201,42 @@ impl Scene<'_> {
             hub,
             applier_namespaces,
         })
+    }
+
+    /// Returns the target for one folder that a later run is about, if the folder has one of this name.
+    ///
+    /// It counts only in a namespace in which `init` creates it. A tenant's namesake elsewhere would get its grants.
+    fn existing_folder_target(
+        &self,
+        options: &Options,
+        of_folder: impl Fn(Options, &mut Script) -> Result<Derived, Problem>,
+        script: &mut Script,
+    ) -> Option<Derived> {
+        let request = Request::new(format!(
+            "/apis/{}/{}/gittargets",
+            crds::GROUP,
+            crds::VERSION
+        ));
+        let params = ListParams::default().fields(&format!("metadata.name={}", self.name));
+        let list = self.cluster.request(request.list(&params).ok()?).ok()?;
+        let is_for_folder = |target: &&Value| {
+            target["spec"]["appliers"].is_null() && target["spec"]["path"] == json!(options.path)
+        };
+        let targets = objects::items(&list["items"]).iter().filter(is_for_folder);
+        let namespaces =
+            BTreeSet::from_iter(targets.map(|target| objects::reference(target).namespace));
+        if namespaces.is_empty() {
+            return None;
+        }
+
+        let mut notes = script.clone();
+        let mut derived = of_folder(options.clone(), &mut notes).ok()?;
+        let usual = [&derived.target.namespace, &options.provider_namespace].map(Namespace::clone);
+        derived.target.namespace = usual
+            .into_iter()
+            .find(|namespace| namespaces.contains(namespace.as_str()))?;
+        *script = notes;
+        Some(derived)
     }
 
     fn of_folder(
@@ -377,6 +430,17 @@ impl Scene<'_> {
             namespaces,
         })
     }
+}
+
+/// Names the way to a target for one folder, if it is only the missing argument that asks for every application.
+fn how_to_get_a_folder_target(survey: &Survey<'_>) -> Option<String> {
+    let has_applications = survey.is_deployed_repository() || survey.has_several_builds();
+    (!has_applications).then(|| {
+        format!(
+            "for a mirror, or a folder that nothing deploys, name the folder, as in `{} init .`; such a target keeps no edit live, and a deletion removes its document",
+            own_name()
+        )
+    })
 }
 
 /// Returns the namespaces of the appliers that deploy one folder, and of its HelmReleases.

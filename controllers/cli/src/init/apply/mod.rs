@@ -27,6 +27,8 @@ pub(super) struct Run<'a> {
     pub(super) configuration: &'a Configuration,
     pub(super) setup: &'a Setup,
     pub(super) existing: Option<&'a Installation>,
+    /// Whether it would change the existing target in a way that no flag has asked for.
+    pub(super) has_unrequested_changes: bool,
     /// Whether it has changed anything, for the report of a failure.
     pub(super) has_acted: bool,
 }
@@ -133,7 +135,9 @@ impl Run<'_> {
                 "The target is suspended until you have seen its preview. An edit of that time can be reverted, and is otherwise committed without its author.",
             );
         }
-        changes.iter().all(Change::is_unasked) || self.is_confirmed("Make these changes? [y/N] ")
+        let needs_no_question =
+            !self.has_unrequested_changes && changes.iter().all(Change::is_unasked);
+        needs_no_question || self.is_confirmed("Make these changes? [y/N] ")
     }
 
     fn is_confirmed(&self, question: &str) -> bool {

@@ -171,31 +171,6 @@ impl Census {
         Ok(readable(listed)?.unwrap_or_default())
     }
 
-    /// Returns an applier or a generator, with all that its inventory leads to.
-    pub fn descendants(&self, root: &Name) -> BTreeSet<Name> {
-        let appliers = self.appliers.iter().map(|listed| {
-            (
-                Name::from(&listed.shape.applier),
-                &listed.shape.contents.children,
-            )
-        });
-        let children = BTreeMap::from_iter(
-            appliers.chain(
-                self.sets
-                    .iter()
-                    .map(|set| (set.name.clone(), &set.children)),
-            ),
-        );
-
-        let (mut found, mut open) = (BTreeSet::new(), vec![root]);
-        while let Some(name) = open.pop() {
-            if found.insert(name.clone()) {
-                open.extend(children.get(name).copied().into_iter().flatten());
-            }
-        }
-        found
-    }
-
     /// Returns whether a newly forbidden list may be why an applier or generator of `earlier` is missing.
     pub fn hides_any_of(&self, earlier: &Self) -> bool {
         let is_new = |denial| !earlier.denials.contains(denial);

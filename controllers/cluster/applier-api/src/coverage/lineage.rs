@@ -241,7 +241,7 @@ impl Lineage<'_> {
 }
 
 /// Returns the appliers and generators that count, and that no other which counts lists or has generated.
-pub fn parentless(census: &Census, counts: impl Fn(&Name) -> bool) -> BTreeSet<Name> {
+pub(super) fn parentless(census: &Census, counts: impl Fn(&Name) -> bool) -> BTreeSet<Name> {
     let appliers = census.appliers.iter().map(|listed| {
         (
             Name::from(&listed.shape.applier),

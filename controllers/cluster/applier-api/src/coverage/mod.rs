@@ -3,6 +3,7 @@
 mod generated;
 mod lineage;
 mod objects;
+mod roots;
 mod sharing;
 #[cfg(test)]
 mod tests;
@@ -15,9 +16,9 @@ use model::applier_build::Decryption;
 use model::live_appliers::LiveAppliers;
 use model::{ApplierBuild, ApplierOwner, CommitId, FileTree, Files, FolderPath, ReadError};
 
-pub use self::lineage::parentless;
 use self::lineage::{Descent, descents};
 pub use self::objects::{Gap, OptIn, Watches};
+pub use self::roots::Roots;
 use crate::census::{Census, Deployed, Name, Shape};
 pub use crate::cluster_names::ClusterNames;
 use crate::cluster_names::unknown_destination;

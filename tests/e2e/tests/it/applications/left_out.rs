@@ -17,13 +17,13 @@ fn appliers(company: &Company, field: &str) -> Result<String> {
     ))
 }
 
-fn install(company: &Company, mut crd: Value, version: &str) -> Result<()> {
+pub(super) fn install(company: &Company, mut crd: Value, version: &str) -> Result<()> {
     crd["spec"]["versions"][0]["name"] = version.into();
     apply(company, "admin", &[crd])?;
     company.env.admin.wait_for_crds()
 }
 
-fn apply(company: &Company, manager: &str, objects: &[Value]) -> Result<()> {
+pub(super) fn apply(company: &Company, manager: &str, objects: &[Value]) -> Result<()> {
     let list = json!({"apiVersion": "v1", "kind": "List", "items": objects});
     company.terminal.home.write("list.json", list.to_string())?;
     company
@@ -33,7 +33,7 @@ fn apply(company: &Company, manager: &str, objects: &[Value]) -> Result<()> {
         .map(drop)
 }
 
-fn config_map(name: &str) -> Value {
+pub(super) fn config_map(name: &str) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "shop"}, "data": {"color": "blue"}})
 }
 
@@ -98,7 +98,13 @@ fn a_repository_without_a_known_destination_gets_the_flag(company: &Company) -> 
     send_root_to("harbour")?;
     let said = company.run("kubectl reverser init 2>&1 || true")?;
     ensure!(
-        said.contains("Left out: Application argocd/app-0, Application argocd/root"),
+        [
+            "Application argocd/app-0",
+            "Application argocd/root",
+            "--applier-cluster=harbour"
+        ]
+        .iter()
+        .all(|text| said.contains(text)),
         "{said}"
     );
     send_root_to("in-cluster").map(drop)

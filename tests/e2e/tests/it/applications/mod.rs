@@ -1,7 +1,7 @@
 //! One target for every application: `init --apply`, `spec.appliers` and `status`.
 //!
 //! `company` is a repository, a cluster and the operator. `flux` and `argocd` use the examples with real controllers, and
-//! `recorded` has many appliers that no controller runs. `editor`, `later_init`, `left_out`, `outage` and `two_targets` use a few of those.
+//! `recorded` has many appliers that no controller runs. `editor`, `later_init`, `left_out`, `no_folder`, `outage` and `two_targets` use a few of those.
 
 mod argocd;
 pub(crate) mod company;
@@ -9,6 +9,7 @@ mod editor;
 mod flux;
 mod later_init;
 mod left_out;
+mod no_folder;
 mod outage;
 pub(crate) mod recorded;
 mod two_targets;

@@ -1,6 +1,7 @@
 //! Which appliers descend from a root, and what a tenant cannot claim.
 
 use super::*;
+use crate::coverage::lineage::parentless;
 
 #[test]
 fn only_an_inventory_or_a_set_makes_a_descendant() {

@@ -1,5 +1,6 @@
 mod descendants;
 mod resource_sets;
+mod roots;
 
 use deployed::FluxSource;
 use deployed::spec::flux::GitRepository;
