@@ -207,6 +207,10 @@ pub fn package(
 /// A command tries nothing again.
 fn for_good(failure: Failure) -> Failure {
     Failure {
+        issue: match failure.issue {
+            IssueKind::HelmTimeLimit => IssueKind::HelmRenderFailed,
+            other => other,
+        },
         is_transient: false,
         ..failure
     }

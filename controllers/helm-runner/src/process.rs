@@ -10,6 +10,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use helm::Failure;
+use model::IssueKind;
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::{of_machine, render_failed};
@@ -99,7 +100,17 @@ impl Helm {
 }
 
 /// Returns the standard output. A failure has an `output` only if the program ended by itself.
-pub(crate) fn run(mut command: Command, input: String, limits: &Limits) -> Result<String, Failure> {
+pub(crate) fn run(command: Command, input: String, limits: &Limits) -> Result<String, Failure> {
+    run_until(command, input, limits, &|| false)
+}
+
+/// Like [`run`], but its time is also up as soon as `must_stop` says so.
+pub(crate) fn run_until(
+    mut command: Command,
+    input: String,
+    limits: &Limits,
+    must_stop: &dyn Fn() -> bool,
+) -> Result<String, Failure> {
     command
         .process_group(0)
         .stdin(Stdio::piped())
@@ -121,10 +132,18 @@ pub(crate) fn run(mut command: Command, input: String, limits: &Limits) -> Resul
         // If Helm stops reading, its exit status says why.
         thread::spawn(move || pipe.write_all(input.as_bytes()));
     }
-    let result = supervise(&mut child, limits).unwrap_or_else(|error| {
+    let result = supervise(&mut child, limits, must_stop).unwrap_or_else(|error| {
         let _ended = kill_process_group(group, Signal::KILL);
         drop(child.kill().and_then(|()| child.wait()));
-        Err(render_failed(format!("Helm was stopped: {error}"), CHECK))
+        let failure = render_failed(format!("Helm was stopped: {error}"), CHECK);
+        Err(match error.kind() {
+            // A busy machine looks the same as an endless template.
+            io::ErrorKind::TimedOut => Failure {
+                issue: IssueKind::HelmTimeLimit,
+                ..of_machine(failure)
+            },
+            _ => failure,
+        })
     });
     groups().retain(|other| *other != group);
     result
@@ -143,11 +162,13 @@ fn groups() -> MutexGuard<'static, Vec<Pid>> {
     GROUPS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Ends an endless template even if we are killed. Go's collector uses several cores.
+/// Ends an endless template even if we are killed. Go's collector uses all cores, and this limit must not
+/// come before that of `supervise`.
 #[cfg(target_os = "linux")]
 fn limit_processor_time(process: Pid, limits: &Limits) {
     use rustix::process::{Resource, Rlimit, prlimit};
-    let seconds = Some(4 * limits.seconds + 1);
+    let cores = thread::available_parallelism().map_or(1, |count| count.get() as u64);
+    let seconds = Some(cores.max(4) * (limits.seconds + 1));
     let _ended = prlimit(
         Some(process),
         Resource::Cpu,
@@ -158,7 +179,11 @@ fn limit_processor_time(process: Pid, limits: &Limits) {
     );
 }
 
-fn supervise(child: &mut Child, limits: &Limits) -> io::Result<Result<String, Failure>> {
+fn supervise(
+    child: &mut Child,
+    limits: &Limits,
+    must_stop: &dyn Fn() -> bool,
+) -> io::Result<Result<String, Failure>> {
     let readers = [
         read(child.stdout.take(), limits.output_mib),
         read(child.stderr.take(), limits.output_mib),
@@ -171,11 +196,9 @@ fn supervise(child: &mut Child, limits: &Limits) -> io::Result<Result<String, Fa
         {
             break status;
         }
-        if started.elapsed().as_secs() >= limits.seconds {
-            return Err(io::Error::other(format!(
-                "it ran for more than {} seconds",
-                limits.seconds
-            )));
+        if started.elapsed().as_secs() >= limits.seconds || must_stop() {
+            let message = format!("it ran for more than {} seconds", limits.seconds);
+            return Err(io::Error::new(io::ErrorKind::TimedOut, message));
         }
         if resident_kib(child).is_some_and(|kib| kib > limits.memory_mib << 10) {
             return Err(io::Error::other(format!(
@@ -275,6 +298,7 @@ mod tests {
             let failure = run(command, String::new(), &limits).unwrap_err();
             assert!(failure.message.contains(expected), "{}", failure.message);
             assert_eq!(failure.output, None);
+            assert_eq!(failure.is_transient, expected.ends_with("seconds"));
         }
     }
 }

@@ -184,6 +184,7 @@ impl Renderer {
         request: &RenderRequest<'_>,
         values: &Value,
         capabilities: &Capabilities,
+        must_stop: &dyn Fn() -> bool,
     ) -> Result<String, Failure> {
         let mut command = self.helm.command()?;
         // The rest of a command's environment stays, for version managers. Templates cannot read it.
@@ -229,7 +230,8 @@ impl Renderer {
             copy.directory
                 .write(VALUES_TEMPLATE, b"effectiveValues: {{ toJson .Values }}\n")?;
         }
-        let output = process::run(command, input::text(values), self.helm.limits());
+        let output =
+            process::run_until(command, input::text(values), self.helm.limits(), must_stop);
         if request.prints_values {
             fs::remove_file(copy.directory.path(VALUES_TEMPLATE)).map_err(scratch::failure)?;
         }
@@ -245,6 +247,20 @@ impl Renderer {
         chart: &Chart,
         request: &RenderRequest<'_>,
         capabilities: &Capabilities,
+    ) -> Result<String, Failure> {
+        self.render_until(chart, request, capabilities, &|| false)
+    }
+
+    /// Like [`render`](Self::render), but Helm's time is also up as soon as `must_stop` says so.
+    ///
+    /// # Errors
+    /// Fails if Helm is missing, rejects the values or exceeds a limit.
+    pub fn render_until(
+        &mut self,
+        chart: &Chart,
+        request: &RenderRequest<'_>,
+        capabilities: &Capabilities,
+        must_stop: &dyn Fn() -> bool,
     ) -> Result<String, Failure> {
         let Some(copy) = self.copies.get(&chart.digest) else {
             return Err(Failure {
@@ -273,7 +289,7 @@ impl Renderer {
         }
 
         let output = self
-            .template(copy, request, &values, capabilities)
+            .template(copy, request, &values, capabilities, must_stop)
             .map_err(|failure| Failure {
                 message: format!(
                     "cannot render the chart {}: {}",

@@ -5,7 +5,8 @@
 //! judges the other addresses that it names. `git` reads a chart in another Git repository.
 //!
 //! Sessions share the [`Service`]: its cache of
-//! archives, and one renderer at which they take turns. No request is made during a turn.
+//! archives, and one renderer, at which they take turns in a `queue`. No request is made during a turn. `overruns` repeats
+//! the renders that have exceeded their time limit.
 
 mod artifact;
 mod cluster;
@@ -13,21 +14,25 @@ mod follow;
 mod git;
 mod http;
 mod index;
+mod overruns;
+mod queue;
 mod releases;
 mod repository;
 mod session;
 mod sources;
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod time_limit_tests;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use helm::{Failure, Program};
 use helm_runner::Renderer;
-use model::{IssueKind, Namespace, TargetKey};
+use model::{IssueKind, TargetKey};
 use tokio::runtime::Handle;
 
 pub use applier_api::client::Api;
@@ -56,10 +61,8 @@ pub struct Service {
     sources: Vec<ChartPrefix>,
     follows_sources: bool,
     searches: session::search::Searches,
-    /// Tokio's locks serve their waiters in order.
-    renderer: tokio::sync::Mutex<Renderer>,
-    /// Each namespace has one place in the renderer's queue, however many branches and previews it has.
-    places: Mutex<BTreeMap<Namespace, Arc<tokio::sync::Mutex<()>>>>,
+    queue: Arc<queue::Queue>,
+    overruns: overruns::Overruns,
     /// Oldest first.
     archives: Mutex<VecDeque<(ArchiveKey, Instant, Archive)>>,
 }
@@ -74,8 +77,8 @@ impl Service {
             sources: settings.chart_sources,
             follows_sources: settings.follows_sources,
             searches: Default::default(),
-            renderer: Renderer::confined(settings.program).into(),
-            places: Mutex::default(),
+            queue: queue::Queue::new(Renderer::confined(settings.program)).into(),
+            overruns: Default::default(),
             archives: Mutex::default(),
         }
     }
@@ -88,24 +91,6 @@ impl Service {
         login: Option<ChartLogin>,
     ) -> Box<dyn Program> {
         Box::new(session::Session::new(self, target, cluster, login))
-    }
-
-    /// Waits for the renderer. `None` if the deadline comes first.
-    fn in_turn<T>(
-        &self,
-        tenant: &Namespace,
-        deadline: Instant,
-        work: impl FnOnce(&mut Renderer) -> T,
-    ) -> Option<T> {
-        let place = {
-            let mut places = lock(&self.places);
-            places.retain(|_, place| Arc::strong_count(place) > 1);
-            Arc::clone(places.entry(tenant.clone()).or_default())
-        };
-        let turn = async { (place.lock().await, self.renderer.lock().await) };
-        let (_place, mut renderer) =
-            block_on(tokio::time::timeout_at(deadline.into(), turn)).ok()?;
-        Some(work(&mut renderer))
     }
 
     fn archive(

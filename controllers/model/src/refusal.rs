@@ -221,6 +221,10 @@ vocabulary!(
         HelmValuesUnknown = "helm-values-unknown",
         /// The search for a value goes on while other edits are written.
         HelmSearchRunning = "helm-search-running",
+        /// Helm is busy with other releases.
+        HelmBusy = "helm-busy",
+        /// A render, or the work on one release, has exceeded its time limit.
+        HelmTimeLimit = "helm-time-limit",
         /// Helm is missing, has failed or has exceeded a limit.
         HelmRenderFailed = "helm-render-failed",
         /// Edits of this kind never become values.

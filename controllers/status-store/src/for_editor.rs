@@ -10,6 +10,8 @@ use crate::change::is_unplaced;
 
 const IN_GIT: &str = "make the change in Git";
 const ASK: &str = "make the change in Git, or ask an administrator to run kubectl reverser status";
+const IS_RETRIED: &str =
+    "it is tried again; if that lasts, ask an administrator to run kubectl reverser status";
 
 impl Cause {
     /// Returns the cause for a reason, in words that suit a reader with rights in the object's namespace only.
@@ -31,7 +33,11 @@ impl Cause {
     /// Returns this cause in those words. It names its field if that is one of several edited ones.
     pub(crate) fn of_edit(&self, fields: &[String], waits: bool) -> Self {
         let mut cause = Self::for_editor(&self.reason, self.issue);
-        if waits && self.reason == "HelmValues" {
+        let names_its_wait = matches!(
+            self.issue,
+            Some(IssueKind::HelmBusy | IssueKind::HelmSearchRunning | IssueKind::HelmTimeLimit)
+        );
+        if waits && self.reason == "HelmValues" && !names_its_wait {
             "its chart cannot be fetched or rendered at the moment".clone_into(&mut cause.message);
             "if that lasts, ask an administrator to run kubectl reverser status"
                 .clone_into(&mut cause.remedy);
@@ -61,6 +67,9 @@ fn texts_of_issue(issue: IssueKind) -> Option<(&'static str, &'static str)> {
         IssueKind::HelmValuesNotWritable => ("a Helm value gives it, and no file takes that value for this environment alone", ASK),
         IssueKind::HelmChartUnavailable => ("its chart cannot be fetched", ASK),
         IssueKind::HelmRenderFailed => ("its chart cannot be rendered", ASK),
+        IssueKind::HelmBusy => ("Helm is busy with other releases", IS_RETRIED),
+        IssueKind::HelmSearchRunning => ("Helm is still searching for the value that gives it", IS_RETRIED),
+        IssueKind::HelmTimeLimit => ("Helm has not finished rendering its chart within the time limit", IS_RETRIED),
         IssueKind::HelmValuesUnknown => ("the deployed values of its release cannot be read, so it may repeat a secret", ASK),
         IssueKind::HelmUnsupportedEdit => ("such a change of a chart's output cannot become a value", "change the values or the chart in Git"),
         IssueKind::WriteFanIn => ("its file is also deployed elsewhere, which would change too", ASK),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::task::Waker;
 
 use model::{ApplierOwner, CommitId, FileTree, FolderPath, IssueKind};
 use serde_json::Value;
@@ -58,6 +59,9 @@ pub trait Program {
     fn step_aside(&self) -> Option<Failure> {
         None
     }
+
+    /// Takes what to wake when Helm can go on with an edit that it has made wait.
+    fn set_waker(&mut self, _waker: Waker) {}
 
     /// Names the release that the next chart and its renders are for.
     fn select(&mut self, _release: &Release, _name: &ReleaseName) {}
@@ -187,7 +191,7 @@ pub enum ChartSource {
 }
 
 /// A chart that is ready to render.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct Chart {
     /// Identifies its content.
     pub digest: String,
@@ -201,7 +205,7 @@ pub struct Chart {
 }
 
 /// A template of a chart or a subchart.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Template {
     /// The keys below which its subchart's values are.
     pub keys: Vec<String>,

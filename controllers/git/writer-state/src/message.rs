@@ -33,6 +33,8 @@ pub enum Event {
     },
     /// The next deadline has come.
     Deadline,
+    /// Helm can go on with an edit that it has made wait.
+    HelmIsFree,
     /// The requested host permit was granted, so a cycle may run.
     PermitGranted,
     /// The cycle that was running has ended.

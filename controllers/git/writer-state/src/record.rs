@@ -59,6 +59,7 @@ pub fn without_content(event: &Event) -> Event {
         Event::CycleDone(outcome) => strip_outcome(outcome),
         Event::Received { .. }
         | Event::Deadline
+        | Event::HelmIsFree
         | Event::PermitGranted
         | Event::CycleLost
         | Event::ShutDown => {}

@@ -2,9 +2,11 @@
 
 mod charts;
 pub(crate) mod search;
+pub(crate) mod turns;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use applier_api::describe::is_terminating;
@@ -17,15 +19,19 @@ use helm_runner::{Capabilities, Renderer, application};
 use model::{ApplierOwner, FileTree, IssueKind, TargetKey};
 use serde_json::Value;
 
+use self::turns::Turns;
+use crate::overruns::Render;
 use crate::releases::Revisions;
-use crate::{ChartLogin, Cluster, Service, permanent, transient, within_node_limit};
+use crate::{ChartLogin, Cluster, Service, permanent, transient};
 
-/// For the downloads and renders of one release. Waiting for a turn does not count.
+/// How long one release may keep a plan for its downloads and renders, and again for its search. The next plan goes on
+/// from the caches.
 const RELEASE_TIME: Duration = Duration::from_secs(30);
 const DOWNLOAD_TIME: Duration = Duration::from_secs(15);
 /// After this, the remaining releases wait for another plan, and the branch continues.
 const PLAN_TIME: Duration = Duration::from_secs(60);
 const OUTPUT: &str = "the chart's output";
+const SLOW_CHARTS: &str = "look for slow charts if this lasts";
 const BY_HAND: &str = "make the change in Git";
 
 pub(crate) struct Session {
@@ -40,6 +46,7 @@ pub(crate) struct Session {
     marks: BTreeSet<ApplierOwner>,
     capabilities: Option<Capabilities>,
     failed_downloads: BTreeMap<String, Failure>,
+    waker: Option<Waker>,
 }
 
 impl Session {
@@ -60,6 +67,7 @@ impl Session {
             marks: BTreeSet::new(),
             capabilities: None,
             failed_downloads: BTreeMap::new(),
+            waker: None,
         }
     }
 
@@ -72,14 +80,24 @@ impl Session {
             ));
         }
         let now = Instant::now();
-        Some(*self.deadline.get_or_insert(now + PLAN_TIME))
-            .filter(|deadline| *deadline > now)
-            .ok_or_else(busy)
+        let deadline = *self.deadline.get_or_insert(now + PLAN_TIME);
+        if deadline <= now {
+            self.service.queue.wake_when_idle(self.waker.as_ref());
+            return Err(busy());
+        }
+        Ok(deadline)
     }
 
     fn time_left(&self, name: &ReleaseName) -> Result<Duration, Failure> {
         let spent = self.spent.get(name).copied().unwrap_or_default();
-        time_left(name, spent)
+        RELEASE_TIME.checked_sub(spent).ok_or_else(|| {
+            let seconds = RELEASE_TIME.as_secs();
+            let message = format!("release {} took more than {seconds} seconds", name.name);
+            Failure {
+                issue: IssueKind::HelmTimeLimit,
+                ..transient(message, SLOW_CHARTS)
+            }
+        })
     }
 
     fn in_turn<T>(
@@ -87,20 +105,32 @@ impl Session {
         name: &ReleaseName,
         work: impl FnOnce(&mut Renderer) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let mut turns = self.turns(name)?;
-        let result = turns.take(work);
-        self.spent.insert(name.clone(), turns.spent);
+        self.with_turns(name, |turns| turns.take(work))
+    }
+
+    /// Counts the turns of some work against the time of a release.
+    fn with_turns<T>(
+        &mut self,
+        name: &ReleaseName,
+        work: impl FnOnce(&mut Turns) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        self.time_left(name)?;
+        let deadline = self.deadline()?;
+        let mut turns = self.turns_until(deadline);
+        let result = work(&mut turns);
+        *self.spent.entry(name.clone()).or_default() += turns.spent;
         result
     }
 
-    fn turns(&mut self, name: &ReleaseName) -> Result<Turns, Failure> {
-        Ok(Turns {
-            deadline: self.deadline()?,
+    fn turns_until(&self, deadline: Instant) -> Turns {
+        Turns {
             service: Arc::clone(&self.service),
             tenant: self.target.namespace.clone(),
-            release: name.clone(),
-            spent: self.spent.get(name).copied().unwrap_or_default(),
-        })
+            deadline,
+            waker: self.waker.clone(),
+            spent: Duration::ZERO,
+            overrun: None,
+        }
     }
 
     fn capabilities(&mut self) -> Result<Capabilities, Failure> {
@@ -157,54 +187,6 @@ impl Session {
     }
 }
 
-/// The turns of one release at the renderer.
-struct Turns {
-    service: Arc<Service>,
-    tenant: model::Namespace,
-    release: ReleaseName,
-    deadline: Instant,
-    spent: Duration,
-}
-
-impl Turns {
-    fn take<T>(
-        &mut self,
-        work: impl FnOnce(&mut Renderer) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        time_left(&self.release, self.spent)?;
-        let turn = self
-            .service
-            .in_turn(&self.tenant, self.deadline, |renderer| {
-                (Instant::now(), work(renderer))
-            });
-        let (started, result) = turn.ok_or_else(busy)?;
-        self.spent += started.elapsed();
-
-        result.map_err(|mut failure| {
-            // Helm's error may repeat a password. The search only needs to know that there was one.
-            failure.output.iter_mut().for_each(String::clear);
-            if failure.issue == IssueKind::HelmChartUnavailable {
-                failure.remedy = "check the chart with `helm package`".to_owned();
-            }
-            failure
-        })
-    }
-}
-
-fn time_left(name: &ReleaseName, spent: Duration) -> Result<Duration, Failure> {
-    RELEASE_TIME.checked_sub(spent).ok_or_else(|| Failure {
-        issue: IssueKind::HelmRenderFailed,
-        ..permanent(
-            format!(
-                "release {} took more than {} seconds",
-                name.name,
-                RELEASE_TIME.as_secs()
-            ),
-            BY_HAND,
-        )
-    })
-}
-
 /// Where the deployed revisions of a release are.
 enum History<'a> {
     Secrets(Revisions<'a>),
@@ -215,6 +197,10 @@ enum History<'a> {
 }
 
 impl Program for Session {
+    fn set_waker(&mut self, waker: Waker) {
+        self.waker = Some(waker);
+    }
+
     fn select(&mut self, release: &Release, _: &ReleaseName) {
         self.selected = Some(release.clone());
     }
@@ -240,9 +226,14 @@ impl Program for Session {
     }
 
     fn render(&mut self, chart: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
-        let capabilities = self.capabilities()?;
-        self.in_turn(request.release, |renderer| {
-            within_node_limit(OUTPUT, renderer.render(chart, request, &capabilities)?)
+        let (capabilities, target) = (self.capabilities()?, self.target.clone());
+        self.with_turns(request.release, |turns| {
+            turns.render(Render {
+                target: &target,
+                chart,
+                request,
+                capabilities: &capabilities,
+            })
         })
     }
 
@@ -328,10 +319,10 @@ impl Program for Session {
 }
 
 fn busy() -> Failure {
-    transient(
-        "Helm is busy with other releases",
-        "look for slow charts if this lasts",
-    )
+    Failure {
+        issue: IssueKind::HelmBusy,
+        ..transient("Helm is busy with other releases", SLOW_CHARTS)
+    }
 }
 
 fn never_synced() -> Failure {

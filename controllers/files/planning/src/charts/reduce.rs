@@ -4,7 +4,7 @@ use std::cell::LazyCell;
 
 use helm::carrier::Deployed;
 use helm::search::{Manifest, manifests};
-use helm::{Program, RecentRevisions};
+use helm::{Failure, Program, RecentRevisions};
 use manifests::Policy;
 use manifests::plan::{Differences, as_stored, wanted_whole};
 use model::capture::{Origin, unknown_editor};
@@ -22,6 +22,8 @@ pub(super) struct Reducer<'a, 'p> {
     program: &'a mut dyn Program,
     policy: &'a Policy,
     differences: &'a mut Differences,
+    /// Why Git's values were not rendered, if a later plan may succeed.
+    interrupted: Option<Failure>,
 }
 
 /// Whether an object may have an edit, as far as it shows without a manifest.
@@ -82,6 +84,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
             program,
             policy,
             differences,
+            interrupted: None,
         }
     }
 
@@ -214,6 +217,14 @@ impl<'a, 'p> Reducer<'a, 'p> {
             self.add_edit(object, fields, work);
         }
         self.restore_line_breaks(work);
+
+        // What was concluded without that render must not refuse an edit.
+        if let Some(failure) = self.interrupted.take() {
+            work.wait(&failure, self.planner.live, self.policy);
+            for object in &group.objects {
+                self.differences.omitted.remove(object.id());
+            }
+        }
     }
 
     /// Takes out the fields that an upgrade may have replaced while the snapshot waited. They differ from the deployed
@@ -361,6 +372,10 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .render_as(self.program, self.planner.tree, &group.name)
             .and_then(|output| manifests(&output));
         let report = match rendered {
+            Err(failure) if failure.is_transient => {
+                self.interrupted = Some(failure);
+                None
+            }
             Err(failure) => Some(failed(object.id(), &failure)),
             Ok(all) => {
                 let mut in_git = all
@@ -553,6 +568,13 @@ impl<'a, 'p> Reducer<'a, 'p> {
             .release
             .render_as(self.program, self.planner.tree, &group.name)
             .and_then(|output| manifests(&output));
+        if let Some(failure) = rendered
+            .as_ref()
+            .err()
+            .filter(|failure| failure.is_transient)
+        {
+            self.interrupted = Some(failure.clone());
+        }
         let own = rendered
             .iter()
             .flatten()

@@ -1,14 +1,15 @@
 //! The state of the work on one release, and the decisions that it ends in.
 
+use helm::Failure;
 use helm::carrier::Stop;
 use manifests::plan::ObjectDecision;
 use manifests::text_check::TextCheck;
-use manifests::{Decision, Outcome};
+use manifests::{Decision, Outcome, Policy};
 use model::{Edit, Location, ReadError, Refusal, ResourceId};
 use serde_json::Value;
 
 use super::select::Group;
-use super::{HelmReport, failed};
+use super::{HelmReport, Live, failed};
 
 /// The work on one release.
 pub(super) struct Work<'a> {
@@ -62,6 +63,15 @@ impl<'a> Work<'a> {
         self.refusals.splice(..0, refusals);
         self.report.output = failure.output;
         Ok(())
+    }
+
+    /// Takes back all that was decided, and has each object wait that may be edited.
+    pub(super) fn wait(&mut self, failure: &Failure, live: Option<&Live<'_>>, policy: &Policy) {
+        let objects = self.group.objects.iter();
+        let edited =
+            objects.filter(|object| live.is_none_or(|live| live.may_differ(object, policy)));
+        self.refusals = edited.map(|object| failed(object.id(), failure)).collect();
+        self.edits.clear();
     }
 
     /// That annotation goes into the message of the commit.

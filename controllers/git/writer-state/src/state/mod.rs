@@ -240,6 +240,7 @@ impl BranchState {
                 }
             }
             Event::Deadline => {}
+            Event::HelmIsFree => self.waiting.note_free_helm(),
             Event::PermitGranted => self.start_cycle(now, &mut effects),
             Event::CycleDone(mut outcome) => {
                 let compared = std::mem::take(&mut outcome.compared);

@@ -1,12 +1,12 @@
 //! Edits that wait for their chart, or for the broken build of their application.
 //!
 //! Like [`deferred`](super::deferred) edits they stay unsettled, and so keep their authors. But only later edits of the
-//! same release or applier queue up behind them, and a timer plans them again.
+//! same release or applier queue up behind them, and a timer plans them again, or the news that Helm is free.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Change, Millis, Now, Refusal, RefusalCode, TargetKey};
+use model::{Change, IssueKind, Millis, Now, Refusal, RefusalCode, TargetKey};
 use planning::{applier_key, release_key};
 use status_store::{Cause, UnwrittenKind};
 
@@ -14,14 +14,22 @@ use super::changes::Outcome;
 use super::{BranchState, CycleState, Draft, DraftKind};
 use crate::applier::SharedFolder;
 use crate::effect::DropReason;
+use crate::journal::DeliveryNumber;
 
 const FIRST_DELAY: Millis = 5_000;
+/// The longest delay while the newest edit has waited for less than [`QUICK_PERIOD`].
+const QUICK_DELAY: Millis = 20_000;
+const QUICK_PERIOD: Millis = 300_000;
 const LONGEST_DELAY: Millis = 300_000;
 /// A failure this long after a retry is a new one.
 const FORGOTTEN_AFTER: Millis = 120_000;
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct WaitingEdits(BTreeMap<TargetKey, Queue>);
+pub(super) struct WaitingEdits {
+    queues: BTreeMap<TargetKey, Queue>,
+    /// Kept until the running cycle ends, because that may have the edits that are meant.
+    is_helm_free: bool,
+}
 
 #[derive(Debug, Clone, Default)]
 struct Queue {
@@ -30,15 +38,71 @@ struct Queue {
     releases: BTreeMap<String, Refusal>,
     /// Also set for a snapshot, which is taken again.
     due: Option<Millis>,
-    attempts: u32,
+    backoff: Backoff,
+}
+
+/// What a queue remembers across its retries.
+#[derive(Debug, Clone, Copy, Default)]
+struct Backoff {
+    /// When the newest edit began to wait. An older one that never ends must not slow it down.
+    since: Option<Millis>,
+    /// The number after that edit's.
+    next_number: Option<DeliveryNumber>,
     retried_at: Millis,
 }
 
+impl Backoff {
+    /// Returns the delay until the next attempt. It doubles, because it grows by the time that has passed.
+    fn delay(self, now: Millis) -> Millis {
+        let waited = self.since.map_or(0, |since| now.saturating_sub(since));
+        match waited.checked_sub(QUICK_PERIOD) {
+            None => (FIRST_DELAY + waited).min(QUICK_DELAY),
+            Some(beyond) => (QUICK_DELAY + beyond).min(LONGEST_DELAY),
+        }
+    }
+}
+
+impl Queue {
+    fn retry_by(&mut self, at: Millis) {
+        self.due = Some(self.due.map_or(at, |due| due.min(at)));
+    }
+
+    fn schedule(&mut self, now: Now, draft: &Draft) {
+        let backoff = &mut self.backoff;
+        let is_forgotten =
+            self.due.is_none() && backoff.retried_at + FORGOTTEN_AFTER < now.monotonic;
+        let next_number = (!draft.numbers.is_empty()).then(|| draft.numbers.after_last());
+        if is_forgotten || backoff.since.is_none() || backoff.next_number < next_number {
+            backoff.since = Some(now.monotonic);
+            backoff.next_number = backoff.next_number.max(next_number);
+        }
+        self.retry_by(now.monotonic + self.backoff.delay(now.monotonic));
+    }
+
+    fn has_cause(&self, matches: impl Fn(&Refusal) -> bool) -> bool {
+        self.releases.values().any(matches)
+    }
+}
+
+/// Returns whether the deletion of an object waits for this reason. Others are reported, and left to a snapshot.
+fn delays_removal(refusal: &Refusal) -> bool {
+    use IssueKind::{HelmBusy, HelmSearchRunning, HelmTimeLimit};
+    refusal.code == RefusalCode::BuildFailed
+        || matches!(
+            refusal.issue,
+            Some(HelmBusy | HelmSearchRunning | HelmTimeLimit)
+        )
+}
+
 impl WaitingEdits {
+    pub(super) fn note_free_helm(&mut self) {
+        self.is_helm_free = true;
+    }
+
     /// Counts the waiting objects of one target, or of all.
     pub(super) fn count(&self, target: Option<&TargetKey>) -> usize {
         let queues = self
-            .0
+            .queues
             .iter()
             .filter(|(key, _)| target.is_none_or(|it| it == *key));
         queues.flat_map(|(_, it)| &it.drafts).map(Draft::len).sum()
@@ -48,7 +112,7 @@ impl WaitingEdits {
 impl BranchState {
     /// Returns why changes of a target wait, if any do.
     pub(crate) fn waiting_cause(&self, key: &TargetKey) -> Option<&Refusal> {
-        self.waiting.0.get(key)?.releases.values().next()
+        self.waiting.queues.get(key)?.releases.values().next()
     }
 
     /// Returns an unpushed edit that needs no chart, as far as its marks show.
@@ -102,34 +166,32 @@ impl BranchState {
         else {
             return Arc::clone(draft);
         };
-        let used: usize = self.waiting.0.values().map(|it| it.bytes).sum();
+        let used: usize = self.waiting.queues.values().map(|it| it.bytes).sum();
         let queue = self
             .waiting
-            .0
+            .queues
             .entry(draft.target_key().clone())
             .or_default();
-        if queue.due.is_none() && queue.retried_at + FORGOTTEN_AFTER < now.monotonic {
-            queue.attempts = 0;
-        }
-        queue.due.get_or_insert(
-            now.monotonic + model::time::backoff_millis(FIRST_DELAY, LONGEST_DELAY, queue.attempts),
-        );
+        queue.schedule(now, draft);
         let mut rest = Draft::clone(draft);
         let DraftKind::Window { author, entries } = &mut rest.kind else {
             return Arc::clone(draft);
         };
+        let mut releases = BTreeMap::new();
         let entries = Vec::from_iter(entries.extract_if(.., |entry| {
             let Some(refusal) = waiting.get(entry.object_id()) else {
                 return false;
             };
             let key = match &entry.change {
                 Change::Upsert { object, .. } => release_key(object),
-                Change::Remove { id, .. } if refusal.code == RefusalCode::BuildFailed => {
+                Change::Remove { id, .. } if delays_removal(refusal) => {
                     applier_key(id, entry.applier())
                 }
                 Change::Remove { .. } => return false,
             };
-            queue.releases.insert(key, Refusal::clone(refusal));
+            queue.releases.insert(key.clone(), Refusal::clone(refusal));
+            let (_, of_release) = releases.entry(key).or_insert((*refusal, Vec::new()));
+            of_release.push(entry.clone());
             true
         }));
         let (numbers, others) = self.changes.split(&draft.numbers, &entries);
@@ -150,7 +212,11 @@ impl BranchState {
             );
         } else if !entries.is_empty() {
             queue.bytes += bytes;
-            self.changes.note_held(&numbers, first);
+            // The releases of one window may wait for different reasons.
+            for (refusal, entries) in releases.values() {
+                let (own, _) = self.changes.split(&numbers, entries);
+                self.changes.note_held(&own, refusal);
+            }
             let kind = DraftKind::Window {
                 author: author.clone(),
                 entries,
@@ -170,7 +236,7 @@ impl BranchState {
 
     /// Returns when a target's edits are planned again. Its newer drafts go first, so that they join the queue.
     fn retry_at(&self, key: &TargetKey) -> Option<Millis> {
-        self.waiting.0.get(key)?.due.filter(|_| {
+        self.waiting.queues.get(key)?.due.filter(|_| {
             self.cycle != CycleState::Runs
                 && !self.is_winding_down()
                 && self.targets.get(key).is_some()
@@ -181,7 +247,7 @@ impl BranchState {
 
     pub(super) fn next_retry_at(&self) -> Option<Millis> {
         self.waiting
-            .0
+            .queues
             .keys()
             .filter_map(|it| self.retry_at(it))
             .min()
@@ -189,32 +255,39 @@ impl BranchState {
 
     /// Makes the edits due that a commit of somebody else may have freed.
     pub(super) fn retry_broken_builds(&mut self, now: Now) {
-        for queue in self.waiting.0.values_mut() {
-            if queue
-                .releases
-                .values()
-                .any(|refusal| refusal.code == RefusalCode::BuildFailed)
-            {
-                queue.due = Some(now.monotonic);
+        for queue in self.waiting.queues.values_mut() {
+            if queue.has_cause(|refusal| refusal.code == RefusalCode::BuildFailed) {
+                queue.retry_by(now.monotonic);
             }
         }
     }
 
     /// Drops the edits of an evicted target. Those of one that has only stopped go on waiting.
     pub(super) fn drop_waiting(&mut self, key: &TargetKey) {
-        for draft in self.waiting.0.remove(key).unwrap_or_default().drafts {
+        for draft in self.waiting.queues.remove(key).unwrap_or_default().drafts {
             self.let_go(key, draft.numbers, DropReason::TargetGone);
         }
     }
 
     /// Queues the edits that are due.
     pub(super) fn retry_waiting(&mut self, now: Now) {
-        for key in Vec::from_iter(self.waiting.0.keys().cloned()) {
+        if self.cycle != CycleState::Runs && std::mem::take(&mut self.waiting.is_helm_free) {
+            for queue in self.waiting.queues.values_mut() {
+                // A snapshot leaves no cause here.
+                let has_snapshot = queue.due.is_some() && queue.releases.is_empty();
+                if has_snapshot
+                    || queue.has_cause(|refusal| refusal.code == RefusalCode::HelmValues)
+                {
+                    queue.retry_by(now.monotonic);
+                }
+            }
+        }
+        for key in Vec::from_iter(self.waiting.queues.keys().cloned()) {
             let is_due = self.retry_at(&key).is_some_and(|at| at <= now.monotonic);
             let Some(config) = self.targets.config(&key).filter(|_| is_due) else {
                 continue;
             };
-            let mut queue = self.waiting.0.remove(&key).unwrap_or_default();
+            let mut queue = self.waiting.queues.remove(&key).unwrap_or_default();
             queue.drafts.sort_by_key(|it| it.id);
             for draft in queue.drafts {
                 match config.folder == draft.target.folder {
@@ -224,11 +297,13 @@ impl BranchState {
             }
             if let Some(target) = self.targets.get_mut(&key) {
                 target.reconsider(UnwrittenKind::Refused);
-                self.waiting.0.insert(
+                self.waiting.queues.insert(
                     key,
                     Queue {
-                        attempts: queue.attempts + 1,
-                        retried_at: now.monotonic,
+                        backoff: Backoff {
+                            retried_at: now.monotonic,
+                            ..queue.backoff
+                        },
                         ..Queue::default()
                     },
                 );
@@ -261,7 +336,7 @@ impl BranchState {
                     .extend(entries.filter_map(|it| it.refusal.object.clone()));
                 folder.waiting.extend(
                     self.waiting
-                        .0
+                        .queues
                         .get(key)
                         .into_iter()
                         .flat_map(|it| it.releases.clone()),

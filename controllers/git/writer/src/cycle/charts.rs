@@ -44,6 +44,12 @@ impl Charts {
         })
     }
 
+    /// Has the branch writer plan its waiting edits again as soon as Helm is free for them.
+    pub(super) fn wake_when_free(&mut self, branch: &Inspection) {
+        let signal = std::sync::Arc::clone(&branch.helm_signal);
+        self.program.set_waker(signal.into());
+    }
+
     /// Returns the planner's option.
     pub fn helm(&mut self) -> Helm<'_> {
         Helm {

@@ -36,6 +36,7 @@ pub struct Inspection {
     /// The appliers and releases among the documents of the branch.
     pub documents: deployed::Index,
     pub(super) removal_marks: super::removal_marks::RemovalMarks,
+    pub(crate) helm_signal: Arc<super::helm_signal::HelmSignal>,
     /// An unpushed edit that needs no chart, for which a search for values steps aside.
     plain_edit: Mutex<Option<writer_state::state::WriteId>>,
     sources: Mutex<Arc<OwnSources>>,

@@ -15,6 +15,7 @@ mod cycle_error;
 mod decide;
 mod details;
 mod git_context;
+mod helm_signal;
 mod history;
 mod inspection;
 mod keep;

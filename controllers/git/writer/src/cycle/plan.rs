@@ -49,6 +49,7 @@ impl Cycle<'_> {
         ) else {
             return self.plan_once(task, intents, None, None);
         };
+        charts.wake_when_free(&self.git.inspection);
         let moves = self.moves_for(intents)?;
         let planned = self.with_past(&moves, |cycle, past| {
             let live = cycle.live(past, task.target, task.draft);

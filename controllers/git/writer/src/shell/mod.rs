@@ -217,6 +217,7 @@ impl BranchActor {
                 () = host_answer(self.proposal.as_deref()) => {
                     Event::Received { arrived: self.clock.now(), message: BranchMessage::Refresh }.into()
                 }
+                () = self.inspection.helm_signal.received() => Event::HelmIsFree.into(),
                 () = sleep_until(self.state.next_deadline(), self.clock.as_ref()) => {
                     Event::Deadline.into()
                 }

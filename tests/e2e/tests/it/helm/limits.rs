@@ -1,4 +1,4 @@
-//! Charts that the operator must give up on. The suite `node` runs the same check in a Pod.
+//! Charts that the operator must stop or refuse. The suite `node` runs the same check in a Pod.
 
 use anyhow::{Result, ensure};
 use e2e::env::{FOLDER, REPOSITORY, TEAM};
@@ -30,7 +30,8 @@ pub(crate) struct Installation<'a> {
 
 #[test]
 #[ignore = "suite helm"]
-fn costly_templates_and_unlisted_sources_are_refused() -> Result<()> {
+fn an_endless_template_waits_alone_and_a_hungry_one_or_an_unlisted_source_is_refused() -> Result<()>
+{
     let (mut env, helm) = (prepare()?, Helm::new()?);
     env.start_operator()?;
     check(&Installation {
@@ -64,7 +65,7 @@ pub(crate) fn check(installation: &Installation) -> Result<()> {
         })
     };
     for (name, words) in [
-        ("endless", ["helm-render-failed", "seconds"]),
+        ("endless", ["helm-time-limit", "the edit waits"]),
         ("hungry", ["helm-render-failed", "memory"]),
         ("unlisted", ["helm-chart-unavailable", "chartSources"]),
     ] {
@@ -79,6 +80,7 @@ pub(crate) fn check(installation: &Installation) -> Result<()> {
     }
     paint("modest")?;
     wait_file(&releases::values_file("modest"), "modest")?;
+    wait_refusal(admin, "endless", &["helm-time-limit", "seconds"])?;
     let requests = git.requests();
     ensure!(
         !requests.iter().any(|it| it.path.contains("unlisted")),

@@ -168,6 +168,8 @@ fn issue_tested_in(issue: IssueKind) -> Option<&'static str> {
         | IssueKind::HelmChartUnavailable
         | IssueKind::HelmValuesUnknown
         | IssueKind::HelmSearchRunning
+        | IssueKind::HelmBusy
+        | IssueKind::HelmTimeLimit
         | IssueKind::HelmRenderFailed
         | IssueKind::HelmUnsupportedEdit => Some("Helm values"),
         IssueKind::UnresolvedKrm | IssueKind::OutOfScope => Some("the offline commands"),

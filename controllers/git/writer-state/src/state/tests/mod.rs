@@ -15,6 +15,7 @@ mod shutdown;
 mod simulation;
 mod uncovered;
 mod unwritten;
+mod waiting;
 mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
