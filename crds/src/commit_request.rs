@@ -67,6 +67,10 @@ pub struct CommitRequestSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("default" = "Resolve"))]
     pub when_nothing_to_commit: Option<WhenNothingToCommit>,
+    /// What to do with the creator's edits of a Helm release that Flux has rolled back. If omitted, they wait. Retry
+    /// commits them, also those that wait already, so that Flux tries the failed upgrade again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub when_release_failed: Option<WhenReleaseFailed>,
     /// When to ask the applier of the GitTarget to apply the commit. AfterPush asks at once, and reports the result
     /// in the Applied condition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -124,6 +128,16 @@ words! {
         Resolve = "Resolve",
         /// The message is recorded in an empty commit.
         CommitEmpty = "CommitEmpty",
+    }
+}
+
+words! {
+    /// The action for edits of a Helm release that Flux has rolled back.
+    pub enum WhenReleaseFailed {
+        /// They wait until its values change in Git, or it succeeds.
+        Wait = "Wait",
+        /// They are committed.
+        Retry = "Retry",
     }
 }
 

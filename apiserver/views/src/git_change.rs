@@ -177,6 +177,9 @@ struct Status {
     /// The machine-readable reason why it is not written.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
+    /// The exact problem, such as helm-release-failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    issue: Option<&'static str>,
     /// A human-readable explanation of why it is not written.
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<String>,
@@ -363,6 +366,9 @@ fn status(row: &Row, content: Content, is_copy: bool, is_lost: bool) -> Status {
         },
         pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
         reason: cause.map(|it| it.reason.clone()),
+        issue: cause
+            .and_then(|cause| cause.issue)
+            .map(model::IssueKind::as_str),
         message: cause.map(|it| it.message.clone()),
         remedy: cause.map(|it| it.remedy.clone()),
         content_hidden: None,

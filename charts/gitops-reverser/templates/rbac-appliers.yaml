@@ -40,10 +40,10 @@ rules:
     verbs: [list]
   {{- end }}
   {{- if $helm }}
-  # Find the chart of an edited release.
+  # Find the chart of an edited release, and warn an editor of its rollback.
   - apiGroups: [helm.toolkit.fluxcd.io]
     resources: [helmreleases]
-    verbs: [get]
+    verbs: [get, list, watch]
   - apiGroups: [source.toolkit.fluxcd.io]
     resources: [helmcharts, helmrepositories, ocirepositories]
     verbs: [get]

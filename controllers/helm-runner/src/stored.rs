@@ -14,6 +14,9 @@ const MAX_BYTES: u64 = 32 << 20;
 pub struct StoredRelease {
     pub revision: u64,
     pub is_deployed: bool,
+    /// Whether it, or one of its tests, has failed.
+    pub has_failed: bool,
+    pub is_rollback: bool,
     pub chart_name: String,
     pub chart_version: String,
     pub manifest: String,
@@ -51,7 +54,13 @@ pub fn decode_release(data: &Value) -> Option<StoredRelease> {
         .ok()?;
     let release: Value = serde_json::from_slice(&json).ok()?;
     let chart = &release["chart"]["metadata"];
+    let mut hooks = release["hooks"].as_array().into_iter().flatten();
+    let description = release["info"]["description"].as_str().unwrap_or_default();
     Some(StoredRelease {
+        has_failed: release["info"]["status"] == "failed"
+            || hooks.any(|hook| hook["last_run"]["phase"] == "Failed"),
+        // Helm records that only in its text.
+        is_rollback: description.starts_with("Rollback "),
         revision: release["version"].as_u64()?,
         is_deployed: release["info"]["status"] == "deployed",
         chart_name: chart["name"].as_str()?.to_owned(),

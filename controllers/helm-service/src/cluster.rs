@@ -3,6 +3,7 @@
 use applier_api::client::{
     Api, ApiError, HELM_CHART, HELM_RELEASE, HELM_REPOSITORY, OCI_REPOSITORY, Reference, Resource,
 };
+use applier_api::run::Status;
 use applier_api::{describe, locate};
 use deployed::spec::argocd::Application;
 use deployed::spec::flux_helm::{ChartObject, HelmRelease};
@@ -107,6 +108,14 @@ impl Cluster {
                 "rename one of them",
             )),
         }
+    }
+
+    /// Returns whether Flux reports that a HelmRelease has succeeded.
+    pub(crate) fn is_ready(&self, namespace: &str, name: &str) -> Result<bool, Failure> {
+        let read = unless_transient(self.get(HELM_RELEASE, namespace, name).map_err(failure))?;
+        Ok(read.is_ok_and(|release| {
+            Status::of(&Reference::of(HELM_RELEASE, &release), &release).is_ready
+        }))
     }
 
     /// Returns the HelmChart or OCIRepository of a HelmRelease.

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use applier_api::client::{ApiError, SECRET};
-use helm::carrier::Deployed;
+use helm::carrier::{Deployed, FailedUpgrade};
 use helm::{Failure, Installed, RecentRevisions, ReleaseName};
 use helm_runner::{StoredRelease, decode_release, revision_of};
 use serde_json::Value;
@@ -92,6 +92,12 @@ impl<'a> Revisions<'a> {
         })
     }
 
+    /// Returns the upgrade before the last rollback, unless another has been deployed since.
+    pub(crate) fn failed_upgrade(&self) -> Result<Option<FailedUpgrade>, Failure> {
+        let revisions = self.secrets.iter().take(MAX_REVISIONS);
+        rolled_back(revisions.map(|secret| self.read(secret)))
+    }
+
     pub(crate) fn since(&self, since: Option<&str>) -> Result<RecentRevisions, Failure> {
         let Some(newest) = self.secrets.first() else {
             return Ok(RecentRevisions::default());
@@ -137,6 +143,37 @@ impl<'a> Revisions<'a> {
     }
 }
 
+/// Takes revisions, newest first. Those that are newer than the rollback are Flux's retries.
+fn rolled_back(
+    revisions: impl Iterator<Item = Result<StoredRelease, Failure>>,
+) -> Result<Option<FailedUpgrade>, Failure> {
+    let mut rollback: Option<StoredRelease> = None;
+    for revision in revisions {
+        let revision = revision?;
+        if revision.is_rollback {
+            rollback.get_or_insert(revision);
+        } else if let Some(restored) = rollback {
+            return Ok(revision.has_failed.then(|| FailedUpgrade {
+                changes_chart: chart_of(&revision) != chart_of(&restored),
+                revision: revision.revision,
+                values: revision.values,
+                restored_values: restored.values,
+            }));
+        } else if revision.is_deployed && !revision.has_failed {
+            break;
+        }
+    }
+    Ok(None)
+}
+
+/// Leaves out the commit or digest that Flux appends to a version.
+fn chart_of(revision: &StoredRelease) -> (&str, Option<&str>) {
+    (
+        &revision.chart_name,
+        revision.chart_version.split('+').next(),
+    )
+}
+
 fn add_manifest(all: &mut Vec<String>, manifest: String) -> Result<(), Failure> {
     all.push(within_node_limit("a deployed manifest", manifest)?);
     if all.iter().map(String::len).sum::<usize>() > MAX_BYTES {
@@ -167,5 +204,45 @@ fn forbidden(failure: Failure) -> Failure {
         issue: model::IssueKind::HelmValuesUnknown,
         is_transient: true,
         ..failure
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_upgrade_counts_from_its_rollback_until_another_is_deployed() {
+        for (history, expected) in [
+            ("superseded failed rollback", Some(2)),
+            ("superseded failed rollback rollback", Some(2)),
+            ("superseded failed rollback pending", Some(2)),
+            ("superseded failed rollback failed", Some(2)),
+            ("superseded failed rollback failed rollback", Some(4)),
+            ("superseded failed rollback deployed", None),
+            ("superseded superseded rollback", None),
+            ("deployed failed", None),
+        ] {
+            let revisions =
+                Vec::from_iter((1..).zip(history.split(' ')).map(|(revision, state)| {
+                    Ok(StoredRelease {
+                        revision,
+                        is_deployed: state == "deployed",
+                        has_failed: state == "failed",
+                        is_rollback: state == "rollback",
+                        chart_name: "web".to_owned(),
+                        chart_version: format!("1.0.0+{revision}"),
+                        manifest: String::new(),
+                        values: Value::Null,
+                    })
+                }));
+            let found = rolled_back(revisions.into_iter().rev()).ok().unwrap();
+            let found = found.map(|upgrade| (upgrade.revision, upgrade.changes_chart));
+            assert_eq!(
+                found,
+                expected.map(|revision| (revision, false)),
+                "{history}"
+            );
+        }
     }
 }

@@ -227,6 +227,8 @@ vocabulary!(
         HelmTimeLimit = "helm-time-limit",
         /// Helm is missing, has failed or has exceeded a limit.
         HelmRenderFailed = "helm-render-failed",
+        /// Flux has rolled the release back, and a commit would deploy the failed upgrade again.
+        HelmReleaseFailed = "helm-release-failed",
         /// Edits of this kind never become values.
         HelmUnsupportedEdit = "helm-unsupported-edit",
         /// The folder has Jsonnet, which is not evaluated, and no manifests.

@@ -1,15 +1,17 @@
 //! What is reported to an editor about an edit that is not written.
 //!
 //! The planner's own message may name files, appliers and objects of other namespaces. So these texts are made of the
-//! typed reason alone, and of the name of one of her own fields.
+//! typed reason alone, and of what her object shows: the name of one of its fields, or of its HelmRelease.
 
-use model::IssueKind;
+use model::{ApplierOwner, IssueKind};
 
 use crate::Cause;
 use crate::change::is_unplaced;
 
 const IN_GIT: &str = "make the change in Git";
 const ASK: &str = "make the change in Git, or ask an administrator to run kubectl reverser status";
+const ROLLED_BACK: &str =
+    "Flux has rolled its release back after a failed upgrade, and a commit would deploy that again";
 const IS_RETRIED: &str =
     "it is tried again; if that lasts, ask an administrator to run kubectl reverser status";
 
@@ -35,7 +37,12 @@ impl Cause {
         let mut cause = Self::for_editor(&self.reason, self.issue);
         let names_its_wait = matches!(
             self.issue,
-            Some(IssueKind::HelmBusy | IssueKind::HelmSearchRunning | IssueKind::HelmTimeLimit)
+            Some(
+                IssueKind::HelmBusy
+                    | IssueKind::HelmReleaseFailed
+                    | IssueKind::HelmSearchRunning
+                    | IssueKind::HelmTimeLimit
+            )
         );
         if waits && self.reason == "HelmValues" && !names_its_wait {
             "its chart cannot be fetched or rendered at the moment".clone_into(&mut cause.message);
@@ -52,6 +59,14 @@ impl Cause {
             cause.message = format!("{subject}: {}", cause.message);
         }
         cause
+    }
+
+    /// Names the HelmRelease of the edited object, if that has failed.
+    pub(crate) fn naming(mut self, applier: Option<&ApplierOwner>) -> Self {
+        if let (Some(IssueKind::HelmReleaseFailed), Some(release)) = (self.issue, applier) {
+            self.message = self.message.replace("its release", &release.to_string());
+        }
+        self
     }
 }
 
@@ -70,6 +85,7 @@ fn texts_of_issue(issue: IssueKind) -> Option<(&'static str, &'static str)> {
         IssueKind::HelmBusy => ("Helm is busy with other releases", IS_RETRIED),
         IssueKind::HelmSearchRunning => ("Helm is still searching for the value that gives it", IS_RETRIED),
         IssueKind::HelmTimeLimit => ("Helm has not finished rendering its chart within the time limit", IS_RETRIED),
+        IssueKind::HelmReleaseFailed => (ROLLED_BACK, "fix or revert that upgrade in Git, or commit all the same with kubectl reverser save --retry-failed-release"),
         IssueKind::HelmValuesUnknown => ("the deployed values of its release cannot be read, so it may repeat a secret", ASK),
         IssueKind::HelmUnsupportedEdit => ("such a change of a chart's output cannot become a value", "change the values or the chart in Git"),
         IssueKind::WriteFanIn => ("its file is also deployed elsewhere, which would change too", ASK),

@@ -41,6 +41,7 @@ pub(super) struct Status {
     #[serde(flatten)]
     pub(super) at: Whereabouts,
     reason: Option<String>,
+    issue: Option<String>,
     message: Option<String>,
     remedy: Option<String>,
 }
@@ -87,7 +88,8 @@ impl ChangeList {
             let is_recent =
                 (-1..=RECENT).contains(&(created(&request.metadata) - created(&change.metadata)));
             let is_saved = status.commit.is_some() && change.status.at.commit == status.commit;
-            is_saved || (is_recent && authors.is_none_or(|(creator, author)| creator == author))
+            let is_open = is_recent || change.waits_for_failed_release();
+            is_saved || (is_open && authors.is_none_or(|(creator, author)| creator == author))
         }));
         // The names of a target's changes sort by time.
         changes.sort_by_key(|it| &it.metadata.name);
@@ -103,6 +105,12 @@ impl ChangeList {
 impl Change {
     pub(super) fn name(&self) -> &str {
         self.metadata.name.as_deref().unwrap_or_default()
+    }
+
+    /// Unlike other waits, this one ends only when somebody acts.
+    pub(super) fn waits_for_failed_release(&self) -> bool {
+        self.status.at.state == "Pending"
+            && self.status.issue.as_deref() == Some(model::IssueKind::HelmReleaseFailed.as_str())
     }
 
     pub(super) fn is_missing(&self) -> bool {

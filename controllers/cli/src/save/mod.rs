@@ -12,7 +12,7 @@ mod tests;
 use std::time::Duration;
 
 use clap::Args;
-use crds::commit_request::{CommitRequestSpec, WhenNothingToCommit};
+use crds::commit_request::{CommitRequestSpec, WhenNothingToCommit, WhenReleaseFailed};
 use crds::duration::GoDuration;
 use crds::references::NamespacedReference;
 use model::{Namespace, ObjectName};
@@ -45,6 +45,9 @@ pub struct Arguments {
     /// Record the message in an empty commit if no edit is pending.
     #[arg(long, requires = "message")]
     allow_empty: bool,
+    /// Also commit your edits of a Helm release that Flux has rolled back. Flux then tries the failed upgrade again.
+    #[arg(long)]
+    retry_failed_release: bool,
     /// Also wait until the applier has deployed the commit.
     #[arg(long)]
     wait: bool,
@@ -78,6 +81,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
             when_nothing_to_commit: arguments
                 .allow_empty
                 .then_some(WhenNothingToCommit::CommitEmpty),
+            when_release_failed: arguments
+                .retry_failed_release
+                .then_some(WhenReleaseFailed::Retry),
             catch_up: None,
         };
         session.save(spec, arguments.own, arguments.wait).await

@@ -67,6 +67,9 @@ impl Outcome {
                 it.status == "False" && it.reason != Reason::Progressing.as_str()
             })
             || recent.iter().any(is_missing)
+            || recent
+                .iter()
+                .any(|change| change.waits_for_failed_release())
             || self.followed().any(|it| it.status.at.is("NotDeployed"));
         let is_open = self.target.is_none()
             || lag.is_some()

@@ -25,7 +25,7 @@ fn outcome(ready: &str, in_sync: &str, changes: &[&str]) -> Outcome {
         json!({
             "metadata": {"name": words[0], "creationTimestamp": format!("2026-01-01T{}:00Z", words[0])},
             "spec": {"object": {"kind": "ConfigMap", "name": "web"}, "author": (words[1] != "-").then_some(words[1])},
-            "status": {"state": words[2], "commit": words.get(3)},
+            "status": {"state": words[2], "commit": words.get(3), "issue": words.get(4)},
         })
     });
     Outcome {
@@ -53,6 +53,8 @@ fn a_save_succeeds_only_if_it_saved_edits_and_nothing_is_known_to_be_missing() {
         (late, synced, &["11:59 ann Pushed def"], NothingPending, "committed as def"),
         (late, synced, &["11:00 ann Pushed def", "11:59 bob Pushed def"], NothingPending, "no change of yours"),
         (late, synced, &["11:59 - NotWritten"], Refused, "no commit"),
+        (late, "", &["11:00 ann Pending - helm-release-failed"], Refused, "web by ann: waits"),
+        (saved, "", &["11:59 bob Pending - helm-release-failed"], Fine, "pushed abc"),
         (late, "Unknown Progressing", &[], Unconfirmed, "InSync=Unknown"),
         ("True WindowMismatch", synced, &["11:59 - Pending"], Unconfirmed, "waits for its push"),
         ("False FinalizeFailed", synced, &[], Refused, "no commit: why"),

@@ -130,7 +130,7 @@ impl Reference {
     }
 
     /// Names an object that was read.
-    pub(crate) fn of(resource: Resource, object: &Value) -> Self {
+    pub fn of(resource: Resource, object: &Value) -> Self {
         let [namespace, name] =
             ["namespace", "name"].map(|key| text(&object["metadata"][key]).unwrap_or_default());
         Self {

@@ -34,6 +34,8 @@ pub struct Status {
     pub is_synced: bool,
     /// Whether Flux reports that its last run has succeeded.
     pub is_ready: bool,
+    /// Whether Flux has rolled a failed upgrade of a HelmRelease back, and has not tried again since.
+    pub is_rolled_back: bool,
     /// Which objects its last run could not write.
     pub failure: Option<Failure>,
     /// Set for a HelmRelease whose runs write nothing unless they upgrade it: when the last upgrade began.
@@ -162,6 +164,7 @@ impl Status {
             },
             is_synced: is_application && status["sync"]["status"] == "Synced",
             is_ready: flux::ready(object).is_some_and(|ready| ready["status"] == "True"),
+            is_rolled_back: has_failed && items(&status["conditions"]).any(is_rollback),
             failure: failure(applier.resource, object),
             upgraded_at: upgraded_at(object).filter(|_| applier.resource == HELM_RELEASE),
             objects: Objects::of(applier.resource, object),
@@ -235,6 +238,10 @@ fn progress(applier: &Value) -> Option<&Value> {
     items(&applier["status"]["conditions"]).find(|condition| {
         condition["type"] == "Reconciling" && condition["reason"] == "Progressing"
     })
+}
+
+fn is_rollback(condition: &Value) -> bool {
+    condition["type"] == "Remediated" && condition["reason"] == "RollbackSucceeded"
 }
 
 /// At the start of a run, only the message has the revision.

@@ -10,6 +10,7 @@ pub mod keep_live;
 mod leftover;
 mod metrics;
 pub mod observer;
+mod rollbacks;
 mod status;
 
 pub use applied::Applied;
@@ -19,4 +20,5 @@ pub use applier_api::source::Source;
 pub use dispatcher::{Dispatcher, Event, Goal, Handle, Host, Order, Progress, Stage, Target};
 pub use leftover::{describe_leftover, leftover_for_status, leftover_from_status};
 pub use metrics::Metrics;
+pub use rollbacks::Rollbacks;
 pub use status::ApplyStatus;

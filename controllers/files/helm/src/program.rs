@@ -8,7 +8,7 @@ use model::{ApplierOwner, CommitId, FileTree, FolderPath, IssueKind};
 use serde_json::Value;
 
 use crate::Values;
-use crate::carrier::{Deployed, Release};
+use crate::carrier::{Deployed, FailedUpgrade, Release};
 use crate::search::{Found, Request, search};
 
 /// Runs Helm. Every method may block.
@@ -78,6 +78,18 @@ pub trait Program {
         _past: &mut Past<'_>,
     ) -> Result<Installed, Failure> {
         Ok(Installed::default())
+    }
+
+    /// Returns the upgrade that Flux has rolled back, unless the release has succeeded since.
+    ///
+    /// # Errors
+    /// Fails only for a transient reason.
+    fn failed_upgrade(
+        &mut self,
+        _release: &Release,
+        _name: &ReleaseName,
+    ) -> Result<Option<FailedUpgrade>, Failure> {
+        Ok(None)
     }
 
     /// Returns the newest revision, also an unfinished one, and those since an RFC 3339 time.

@@ -206,6 +206,12 @@ pub struct SharedFolder {
     /// The Helm releases whose edits wait for a chart.
     #[serde(default)]
     pub waiting: BTreeMap<String, model::Refusal>,
+    /// The fields of those edits.
+    #[serde(default)]
+    pub waiting_fields: Vec<(ResourceId, model::FieldPath)>,
+    /// The releases whose edits a save commits although Flux has rolled them back.
+    #[serde(default)]
+    pub overruled_rollbacks: std::collections::BTreeSet<String>,
     /// The objects that a plan has left unwritten, if the target edits Helm values.
     #[serde(default)]
     pub reported: std::collections::BTreeSet<ResourceId>,

@@ -28,6 +28,9 @@ pub struct Save {
     pub window: SaveWindow,
     /// Whether the message is recorded in an empty commit when there is nothing to commit.
     pub commit_empty: bool,
+    /// Whether its author's edits are committed although Flux has rolled their release back.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub retries_failed_release: bool,
     /// Whether a previous writer may have pushed it. A writer that has no record of it then fails it.
     pub resume_only: bool,
 }

@@ -10,7 +10,7 @@ use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use applier_api::describe::is_terminating;
-use helm::carrier::Release;
+use helm::carrier::{FailedUpgrade, Release};
 use helm::{
     Chart, ChartSource, Failure, Installed, Past, Program, RecentRevisions, ReleaseName,
     RenderRequest,
@@ -257,6 +257,39 @@ impl Program for Session {
                 if !failure.is_transient || failure.issue == IssueKind::HelmValuesUnknown =>
             {
                 Ok(Installed::unreadable(failure))
+            }
+            read => read,
+        }
+    }
+
+    fn failed_upgrade(
+        &mut self,
+        release: &Release,
+        name: &ReleaseName,
+    ) -> Result<Option<FailedUpgrade>, Failure> {
+        let Some(ApplierOwner::HelmRelease {
+            namespace,
+            name: owner,
+        }) = self.owner(release, name)
+        else {
+            return Ok(None);
+        };
+        self.deadline()?;
+        if self.cluster.is_ready(&namespace, &owner)? {
+            return Ok(None);
+        }
+        let read = self
+            .history(release, name)
+            .and_then(|history| match history {
+                History::Secrets(all) => all.failed_upgrade(),
+                History::Application(_) | History::None => Ok(None),
+            });
+        match read {
+            // The rule for unknown values decides what may be written without the history.
+            Err(failure)
+                if !failure.is_transient || failure.issue == IssueKind::HelmValuesUnknown =>
+            {
+                Ok(None)
             }
             read => read,
         }

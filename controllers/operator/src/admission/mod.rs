@@ -4,6 +4,7 @@
 //! [`updates`] of appliers.
 
 mod edits;
+mod rollback;
 mod updates;
 mod warning;
 
@@ -21,6 +22,7 @@ pub(crate) struct Reviewer {
     pub(crate) source: AdmissionSource,
     pub(crate) mirrors: Mirrors,
     pub(crate) keep_live: KeepLive,
+    pub(crate) rollbacks: applier::Rollbacks,
     pub(crate) own_namespace: Namespace,
 }
 
@@ -52,6 +54,7 @@ impl Reviewer {
             self.keep_live.review_run(run);
         }
         let promise = self.record_edit(&write);
+        let promise = self.warn_of_rollback(&write).or(promise);
         let for_helm = warning::for_helm(&self.mirrors, &write);
         let warning = warning::warning(&self.mirrors, write)
             .or(for_helm)

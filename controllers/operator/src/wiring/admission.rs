@@ -32,6 +32,7 @@ pub(super) fn serve(
     source: Option<AdmissionSource>,
     mirrors: Mirrors,
     keep_live: KeepLive,
+    rollbacks: applier::Rollbacks,
     own_namespace: Namespace,
 ) -> ApiServer {
     let Some(source) = source else {
@@ -41,6 +42,7 @@ pub(super) fn serve(
         source,
         mirrors,
         keep_live: keep_live.clone(),
+        rollbacks,
         own_namespace,
     };
     server

@@ -69,6 +69,7 @@ pub(super) struct Backend {
     pub(super) leadership: Option<Leadership>,
     pub(super) admission: Option<attribution::AdmissionSource>,
     pub(super) keep_live: applier::keep_live::KeepLive,
+    pub(super) edits_helm_values: bool,
     pub(super) own_namespace: model::Namespace,
     /// Cancelled once the directory and the mirrors are complete.
     pub(super) loaded: CancellationToken,
@@ -155,12 +156,20 @@ impl ExtensionApi {
             leaving: self.leaving.clone(),
             limits: Limits::STANDARD,
         });
+        let rollbacks = applier::Rollbacks::default();
+        if backend.edits_helm_values && backend.admission.is_some() {
+            let watch = rollbacks.clone().follow(client.clone());
+            self.spawn_until_stop(|stop| async move {
+                stop.run_until_cancelled(watch).await;
+            });
+        }
         self.spawn_until_stop(|stop| async move { watch_config_map(client, &trust, stop).await });
         let server = super::admission::serve(
             server.once_loaded(backend.loaded),
             backend.admission,
             backend.mirrors,
             backend.keep_live,
+            rollbacks,
             backend.own_namespace,
         );
         Arc::new(match backend.leadership {

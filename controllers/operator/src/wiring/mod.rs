@@ -86,6 +86,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
         leadership: election.leadership.clone(),
         admission: admission::source(&settings),
         keep_live: control.keep_live.clone(),
+        edits_helm_values: settings.helm.is_some(),
         own_namespace: settings.identity.namespace.clone(),
         loaded: control.loaded.clone(),
     };

@@ -503,6 +503,8 @@ fn save_of(
         message: request.spec.message.clone(),
         window: window_of(request),
         commit_empty: request.spec.when_nothing_to_commit == Some(WhenNothingToCommit::CommitEmpty),
+        retries_failed_release: request.spec.when_release_failed
+            == Some(crds::commit_request::WhenReleaseFailed::Retry),
         resume_only: had_window || is_overdue,
     }
 }

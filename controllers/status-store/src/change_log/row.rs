@@ -121,7 +121,8 @@ impl Row {
     /// The same, for a reader with rights in the object's namespace only.
     pub fn cause_for_editor(&self) -> Option<Cause> {
         let waits = self.report.state == ChangeState::Pending;
-        Some(self.cause()?.of_edit(&self.report.fields, waits))
+        let cause = self.cause()?.of_edit(&self.report.fields, waits);
+        Some(cause.naming(self.report.applier.as_ref()))
     }
 
     /// Returns the other objects that its commit changes.

@@ -90,7 +90,7 @@ pub(super) static ALL: &[Suite] = &[
     Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
         FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "deployed::flux", &[]),
         Tests("e2e", "applications::flux::", &[]), Tests("e2e", "applications::recorded::edits_", &[]),
-        Tests("e2e", "guides::after_init::every_guide_", &[]),
+        Tests("e2e", "applications::rollback::", &[]), Tests("e2e", "guides::after_init::every_guide_", &[]),
         Program("ip", "iproute2"), Tools(&[Tool::Kustomize]),
         Tests("e2e", "deployed::expansion::flux", &[]),
         Tests("e2e", "readers::flux_edits_stay_", &[]), Tests("e2e", "readers::flux_edits_reach_", &[]),

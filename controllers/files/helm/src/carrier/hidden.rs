@@ -164,7 +164,7 @@ impl Release {
 }
 
 /// Returns the part of a value that no version has at that path. A list is one value.
-fn beyond(deployed: &Value, versions: &[&Value]) -> Option<Value> {
+pub(super) fn beyond(deployed: &Value, versions: &[&Value]) -> Option<Value> {
     let Value::Object(entries) = deployed else {
         return versions
             .iter()
@@ -189,11 +189,11 @@ fn part_of(all: &Value, paths: &Value) -> Value {
 }
 
 /// Helm stores numbers as floats.
-fn is_same(in_git: &Value, deployed: &Value) -> bool {
+pub(super) fn is_same(in_git: &Value, deployed: &Value) -> bool {
     yaml::same(in_git, deployed) || (in_git.is_number() && in_git.as_f64() == deployed.as_f64())
 }
 
-fn is_within(in_git: &Value, deployed: &Value) -> bool {
+pub(super) fn is_within(in_git: &Value, deployed: &Value) -> bool {
     match in_git {
         Value::Object(entries) => entries
             .iter()

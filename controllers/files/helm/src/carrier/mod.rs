@@ -8,6 +8,7 @@
 
 mod argocd;
 mod check;
+mod failed_upgrade;
 mod flux;
 mod hidden;
 mod inflated;
@@ -35,6 +36,7 @@ use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use crate::{ChartSource, ReleaseName};
+pub use failed_upgrade::FailedUpgrade;
 pub use merged::ValuesField;
 pub use release::{Release, installed_as};
 use repository::Repository;

@@ -43,6 +43,10 @@ pub struct Live<'a> {
     pub deleted: BTreeMap<ResourceId, ApplierOwner>,
     /// Why earlier edits wait, by [`release_key`]. Later ones must not overtake them.
     pub waiting: BTreeMap<String, Refusal>,
+    /// The fields of those edits.
+    pub waiting_fields: BTreeMap<ResourceId, Vec<model::FieldPath>>,
+    /// The releases, by [`release_key`], whose edits are written although Flux has rolled them back.
+    pub overruled_rollbacks: BTreeSet<String>,
     /// Whether other edits wait for this plan, and its own could wait instead.
     pub is_in_the_way: Box<dyn Fn() -> bool>,
     /// Whether the objects are not the cluster's, so that a refusal of their text would confirm a guessed secret.
@@ -62,6 +66,8 @@ impl<'a> Live<'a> {
             deleted: BTreeMap::new(),
 
             waiting: BTreeMap::new(),
+            waiting_fields: BTreeMap::new(),
+            overruled_rollbacks: BTreeSet::new(),
             is_in_the_way: Box::new(|| false),
             is_submitted: false,
         }
@@ -87,31 +93,33 @@ impl Group {
         let application = settings.cluster_objects.iter().find(|object| {
             object["kind"] == "Application" && matches!(&release.owner, Some(ApplierOwner::ArgoCd { instance }) if object["metadata"]["name"] == **instance)
         });
-        let refusal = if let Some(earlier) = live.waiting.get(&release_key(first)) {
-            earlier.clone()
-        } else if application
-            .filter(|it| !release.is_generated() && !is_applied_from_folder(it, policy))
-            .map_or(Ok(false), |application| {
-                is_other_environment(application, release, tree)
-            })?
-        {
-            refused(
-                first.id(),
-                IssueKind::HelmValuesNotWritable,
-                "the live Application has another environment's values",
-                "use the folder of its values",
-            )
-        } else {
-            match program.installed(release, name, tree, &mut |commit, visit| {
-                live.commits.read(commit, visit);
-            }) {
-                Ok(installed) => {
-                    self.installed = installed;
-                    return Ok(None);
+        let earlier = live.waiting.get(&release_key(first));
+        let refusal =
+            if let Some(earlier) = earlier.filter(|earlier| !self.may_overtake(earlier, live)) {
+                earlier.clone()
+            } else if application
+                .filter(|it| !release.is_generated() && !is_applied_from_folder(it, policy))
+                .map_or(Ok(false), |application| {
+                    is_other_environment(application, release, tree)
+                })?
+            {
+                refused(
+                    first.id(),
+                    IssueKind::HelmValuesNotWritable,
+                    "the live Application has another environment's values",
+                    "use the folder of its values",
+                )
+            } else {
+                match program.installed(release, name, tree, &mut |commit, visit| {
+                    live.commits.read(commit, visit);
+                }) {
+                    Ok(installed) => {
+                        self.installed = installed;
+                        return Ok(None);
+                    }
+                    Err(failure) => failed(first.id(), &failure),
                 }
-                Err(failure) => failed(first.id(), &failure),
-            }
-        };
+            };
         Ok(Some(refusal))
     }
 }

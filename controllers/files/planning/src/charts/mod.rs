@@ -6,7 +6,7 @@
 //! objects. `templates` edits the literal text of a chart, and `post_renderers` patches its output.
 //! `side_effects` asks the cluster about what a value changes besides.
 //! `new_objects` compares new objects with the output of releases, and `items` plans those that a list in the values takes.
-//! `live` and `removal` are for the operator.
+//! `live`, `removal` and `rollback` are for the operator.
 
 mod conflicts;
 mod earlier;
@@ -20,6 +20,7 @@ mod new_objects;
 mod post_renderers;
 mod reduce;
 mod removal;
+mod rollback;
 mod select;
 mod side_effects;
 mod templates;
@@ -151,6 +152,7 @@ pub(crate) fn plan(
             planner.cluster = others.cluster;
         }
 
+        work.wait_behind_rollback(planner.live, policy);
         work.mask();
         secrets.check.extend(&work.check);
         work.decide(outcome);
@@ -245,7 +247,14 @@ fn start<'g>(
     if !planner.live.is_some_and(|live| live.is_submitted) {
         group.add_hidden_texts(&mut check, versions, &mut parents);
     }
-    Ok(Work::new(group, check))
+    let rollback = planner
+        .live
+        .map(|live| group.read_rollback(first, live, helm.program, versions));
+    let mut work = Work::new(group, check);
+    if let Some(Err(failure)) = rollback {
+        work.wait(&failure, planner.live, policy);
+    }
+    Ok(work)
 }
 
 pub(crate) fn contents(edits: &[FileEdit]) -> BTreeMap<RepoPath, Option<Vec<u8>>> {

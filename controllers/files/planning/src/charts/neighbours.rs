@@ -76,6 +76,7 @@ fn read(
             None => helm.settings.installed.get(&name)?.clone(),
         };
         Some(Group {
+            rollback: Default::default(),
             purpose: helm::search::Purpose::Fields,
             release,
             name,

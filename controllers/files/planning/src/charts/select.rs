@@ -43,6 +43,7 @@ pub(super) struct Group {
     /// Its earlier versions in Git, once they are needed.
     pub(super) versions: std::cell::OnceCell<Vec<super::versions::Version>>,
     pub(super) purpose: Purpose,
+    pub(super) rollback: super::rollback::Rollback,
 }
 
 impl Group {
@@ -59,6 +60,7 @@ impl Group {
             installed: helm::Installed::default(),
             versions: std::cell::OnceCell::new(),
             purpose,
+            rollback: Default::default(),
         }
     }
 }

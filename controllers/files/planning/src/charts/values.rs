@@ -169,6 +169,12 @@ impl Work<'_> {
         if let Ok(written) = &mut result {
             self.write_templates(program, (workspace, release), &mut found, written)?;
             self.write_post_renderers(program, (earlier, release), &mut found, written)?;
+            if !written.files.is_empty()
+                && let Err(failure) = self.group.check_rollback(&target.values, &found.values)
+            {
+                self.report.values.clear();
+                return Err(failure.into());
+            }
         }
 
         for FieldOutcome { id, field, verdict } in found.fields {

@@ -29,6 +29,7 @@ mod refused;
 mod refused_removals;
 mod removals;
 mod retry;
+mod rollbacks;
 mod saves;
 mod schedule;
 mod sharing;
@@ -260,6 +261,7 @@ impl BranchState {
             Event::ShutDown => self.shut_down(now),
         }
         self.resume_edits();
+        self.resume_held_saves(now);
         self.retry_waiting(now);
         self.resume_removals(now);
         self.close_window_if_due(now);

@@ -47,6 +47,8 @@ struct Waiting {
     accepted: AcceptedSave,
     until: Millis,
     saw_other_author: bool,
+    /// Whether it first waits for [`Saves::resume`]. Until then it takes no window, and its time does not run.
+    is_held: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -135,7 +137,8 @@ impl Saves {
     }
 
     pub(super) fn next_deadline(&self) -> Option<Millis> {
-        let waiting = self.waiting.iter().map(|waiting| waiting.until);
+        let running = self.waiting.iter().filter(|waiting| !waiting.is_held);
+        let waiting = running.map(|waiting| waiting.until);
         let finished = self.finished.values().map(|finished| finished.forget_at);
         let recovered = (!self.recovered.is_empty()).then_some(self.recovered_until);
         waiting.chain(finished).chain(recovered).min()
@@ -245,8 +248,42 @@ impl Saves {
             accepted,
             until: now.monotonic.saturating_add(save.window.attach_timeout),
             saw_other_author: false,
+            is_held: save.retries_failed_release,
         });
         Registration::Waiting
+    }
+
+    pub(super) fn held(&self) -> Vec<Arc<Save>> {
+        let held = self.waiting.iter().filter(|waiting| waiting.is_held);
+        held.map(|waiting| Arc::clone(&waiting.accepted.save))
+            .collect()
+    }
+
+    /// Gives a held save this write, or else lets it wait for a window.
+    pub(super) fn resume(&mut self, now: Now, uid: &Uid, write: Option<WriteId>) {
+        let mut all = self.waiting.iter();
+        let Some(at) = all.position(|waiting| waiting.accepted.save.uid == *uid) else {
+            return;
+        };
+        if let Some(write) = write.filter(|write| !self.writing.contains_key(write)) {
+            let accepted = self.waiting.remove(at).accepted;
+            self.start_writing(write, accepted, true);
+        } else {
+            let waiting = &mut self.waiting[at];
+            let timeout = waiting.accepted.save.window.attach_timeout;
+            (waiting.is_held, waiting.until) = (false, now.monotonic.saturating_add(timeout));
+        }
+    }
+
+    /// Returns the saves of a target that have edits, and commit them although Flux has rolled their release back.
+    pub(super) fn retrying_failed_releases(
+        &self,
+        target: &TargetKey,
+    ) -> impl Iterator<Item = &Save> {
+        let attached = self.attached.iter().map(|attached| &attached.accepted);
+        let all = attached.chain(self.writing.values().map(|save| &save.accepted));
+        all.map(|accepted| &*accepted.save)
+            .filter(move |save| save.retries_failed_release && save.target == *target)
     }
 
     /// Attaches the waiting save of the open window's author, if there is one.
@@ -255,6 +292,7 @@ impl Saves {
         for (index, waiting) in self.waiting.iter_mut().enumerate() {
             let save = &waiting.accepted.save;
             match (window.is_for(&save.target), is_by(save, window.author())) {
+                _ if waiting.is_held => {}
                 (true, true) => own = Some(index),
                 (true, false) => waiting.saw_other_author = true,
                 (false, _) => {}
@@ -281,7 +319,7 @@ impl Saves {
         item_charge: usize,
         parked_since: impl Fn(&Save) -> Option<Millis>,
     ) -> Vec<Settled> {
-        let is_due = |waiting: &mut Waiting| waiting.until <= now.monotonic;
+        let is_due = |waiting: &mut Waiting| !waiting.is_held && waiting.until <= now.monotonic;
         let expired: Vec<_> = self.waiting.extract_if(.., is_due).collect();
         let mut settled = Vec::new();
         for mut waiting in expired {

@@ -1,4 +1,4 @@
-//! Edits that wait for their chart, or for the broken build of their application.
+//! Edits that wait for their chart, for a release that Flux has rolled back, or for the broken build of their application.
 //!
 //! Like [`deferred`](super::deferred) edits they stay unsettled, and so keep their authors. But only later edits of the
 //! same release or applier queue up behind them, and a timer plans them again, or the news that Helm is free.
@@ -6,10 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Change, IssueKind, Millis, Now, Refusal, RefusalCode, TargetKey};
+use model::{
+    Change, FieldPath, IssueKind, Millis, Now, Refusal, RefusalCode, ResourceId, TargetKey,
+};
 use planning::{applier_key, release_key};
 use status_store::{Cause, UnwrittenKind};
 
+use super::applies::fields_of;
 use super::changes::Outcome;
 use super::{BranchState, CycleState, Draft, DraftKind};
 use crate::applier::SharedFolder;
@@ -21,6 +24,8 @@ const FIRST_DELAY: Millis = 5_000;
 const QUICK_DELAY: Millis = 20_000;
 const QUICK_PERIOD: Millis = 300_000;
 const LONGEST_DELAY: Millis = 300_000;
+/// Only a retry finds out that a failed release has succeeded.
+const FAILED_RELEASE_DELAY: Millis = 60_000;
 /// A failure this long after a retry is a new one.
 const FORGOTTEN_AFTER: Millis = 120_000;
 
@@ -79,9 +84,25 @@ impl Queue {
         self.retry_by(now.monotonic + self.backoff.delay(now.monotonic));
     }
 
+    /// Returns the fields of its edits, if a later edit may overtake some.
+    fn overtakable_fields(&self) -> Vec<(ResourceId, FieldPath)> {
+        let mut fields = Vec::new();
+        if self.has_cause(is_failed_release) {
+            for entry in self.drafts.iter().flat_map(Draft::entries) {
+                let edited = fields_of(&entry.change).into_iter();
+                fields.extend(edited.map(|field| (entry.object_id().clone(), field)));
+            }
+        }
+        fields
+    }
+
     fn has_cause(&self, matches: impl Fn(&Refusal) -> bool) -> bool {
         self.releases.values().any(matches)
     }
+}
+
+fn is_failed_release(refusal: &Refusal) -> bool {
+    refusal.issue == Some(IssueKind::HelmReleaseFailed)
 }
 
 /// Returns whether the deletion of an object waits for this reason. Others are reported, and left to a snapshot.
@@ -173,6 +194,9 @@ impl BranchState {
             .entry(draft.target_key().clone())
             .or_default();
         queue.schedule(now, draft);
+        if waiting.values().any(|refusal| is_failed_release(refusal)) {
+            queue.retry_by(now.monotonic + FAILED_RELEASE_DELAY);
+        }
         let mut rest = Draft::clone(draft);
         let DraftKind::Window { author, entries } = &mut rest.kind else {
             return Arc::clone(draft);
@@ -234,15 +258,22 @@ impl BranchState {
         Arc::new(rest)
     }
 
-    /// Returns when a target's edits are planned again. Its newer drafts go first, so that they join the queue.
+    /// Returns when a target's edits are planned again.
     fn retry_at(&self, key: &TargetKey) -> Option<Millis> {
-        self.waiting.queues.get(key)?.due.filter(|_| {
-            self.cycle != CycleState::Runs
-                && !self.is_winding_down()
-                && self.targets.get(key).is_some()
-                && self.deferred.count(Some(key)) == 0
-                && self.writes.drafts.iter().all(|it| it.target_key() != key)
-        })
+        self.waiting
+            .queues
+            .get(key)?
+            .due
+            .filter(|_| self.can_retry_waiting(key))
+    }
+
+    /// A target's newer drafts go first, so that they join the queue.
+    pub(super) fn can_retry_waiting(&self, key: &TargetKey) -> bool {
+        self.cycle != CycleState::Runs
+            && !self.is_winding_down()
+            && self.targets.get(key).is_some()
+            && self.deferred.count(Some(key)) == 0
+            && self.writes.drafts.iter().all(|it| it.target_key() != key)
     }
 
     pub(super) fn next_retry_at(&self) -> Option<Millis> {
@@ -254,9 +285,11 @@ impl BranchState {
     }
 
     /// Makes the edits due that a commit of somebody else may have freed.
-    pub(super) fn retry_broken_builds(&mut self, now: Now) {
+    pub(super) fn retry_after_foreign_commit(&mut self, now: Now) {
         for queue in self.waiting.queues.values_mut() {
-            if queue.has_cause(|refusal| refusal.code == RefusalCode::BuildFailed) {
+            if queue.has_cause(|refusal| {
+                refusal.code == RefusalCode::BuildFailed || is_failed_release(refusal)
+            }) {
                 queue.retry_by(now.monotonic);
             }
         }
@@ -283,31 +316,39 @@ impl BranchState {
             }
         }
         for key in Vec::from_iter(self.waiting.queues.keys().cloned()) {
-            let is_due = self.retry_at(&key).is_some_and(|at| at <= now.monotonic);
-            let Some(config) = self.targets.config(&key).filter(|_| is_due) else {
-                continue;
-            };
-            let mut queue = self.waiting.queues.remove(&key).unwrap_or_default();
-            queue.drafts.sort_by_key(|it| it.id);
-            for draft in queue.drafts {
-                match config.folder == draft.target.folder {
-                    true => self.queue_again(draft),
-                    false => self.let_go(&key, draft.numbers, DropReason::FolderChanged),
-                }
+            if self.retry_at(&key).is_some_and(|at| at <= now.monotonic) {
+                self.requeue_waiting(now, &key);
             }
-            if let Some(target) = self.targets.get_mut(&key) {
-                target.reconsider(UnwrittenKind::Refused);
-                self.waiting.queues.insert(
-                    key,
-                    Queue {
-                        backoff: Backoff {
-                            retried_at: now.monotonic,
-                            ..queue.backoff
-                        },
-                        ..Queue::default()
-                    },
-                );
+        }
+    }
+
+    /// Queues the waiting edits of a target that [can retry them](Self::can_retry_waiting).
+    pub(super) fn requeue_waiting(&mut self, now: Now, key: &TargetKey) {
+        let queue = self
+            .waiting
+            .queues
+            .get_mut(key)
+            .filter(|queue| queue.due.is_some());
+        let (Some(queue), Some(config)) = (queue, self.targets.config(key)) else {
+            return;
+        };
+        let emptied = Queue {
+            backoff: Backoff {
+                retried_at: now.monotonic,
+                ..queue.backoff
+            },
+            ..Queue::default()
+        };
+        let mut drafts = std::mem::replace(queue, emptied).drafts;
+        drafts.sort_by_key(|it| it.id);
+        for draft in drafts {
+            match config.folder == draft.target.folder {
+                true => self.queue_again(draft),
+                false => self.let_go(key, draft.numbers, DropReason::FolderChanged),
             }
+        }
+        if let Some(target) = self.targets.get_mut(key) {
+            target.reconsider(UnwrittenKind::Refused);
         }
     }
 
@@ -334,13 +375,11 @@ impl BranchState {
                 folder
                     .reported
                     .extend(entries.filter_map(|it| it.refusal.object.clone()));
-                folder.waiting.extend(
-                    self.waiting
-                        .queues
-                        .get(key)
-                        .into_iter()
-                        .flat_map(|it| it.releases.clone()),
-                );
+                if let Some(queue) = self.waiting.queues.get(key) {
+                    folder.waiting.clone_from(&queue.releases);
+                    folder.waiting_fields = queue.overtakable_fields();
+                }
+                folder.overruled_rollbacks = self.overruled_rollbacks(key);
             }
         }
         folders

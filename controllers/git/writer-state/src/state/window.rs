@@ -116,6 +116,10 @@ impl OpenWindow {
         self.entries.len()
     }
 
+    pub(super) fn changes(&self) -> &[Delivery] {
+        &self.entries
+    }
+
     /// Returns when it was opened.
     pub fn opened_at(&self) -> Now {
         self.opened_at

@@ -170,6 +170,11 @@ impl Cycle<'_> {
         let mut live = Live::new(past);
         if let Some(folder) = self.request.shared.get(target) {
             (live.waiting, live.reported) = (folder.waiting.clone(), folder.reported.clone());
+            for (id, field) in folder.waiting_fields.iter().cloned() {
+                live.waiting_fields.entry(id).or_default().push(field);
+            }
+            live.overruled_rollbacks
+                .clone_from(&folder.overruled_rollbacks);
         }
         if !draft.is_some_and(|draft| matches!(draft.kind, DraftKind::Resync(_))) {
             live.unchanged.clone_from(&self.git.unchanged);
@@ -261,6 +266,13 @@ impl Cycle<'_> {
             folder
                 .waiting
                 .extend(edit.map(|it| (release_key(it), refusal.clone())));
+            if let Some(edit) = edit {
+                let whole = [model::FieldPath::default()];
+                let fields = edit.changed_fields().unwrap_or(&whole).iter();
+                folder
+                    .waiting_fields
+                    .extend(fields.map(|field| (edit.id().clone(), field.clone())));
+            }
         }
     }
 

@@ -58,17 +58,14 @@ impl Company {
 
     /// Installs the chart as the README does, so that authors come from the admission webhook.
     pub(crate) fn with_webhook() -> Result<Self> {
-        Self::with_rights(&json!({"userRoles": true}))
+        Self::with_webhook_and(&json!({}))
     }
 
-    /// The same, with the mutating webhook that protects edits.
-    pub(crate) fn with_keep_live() -> Result<Self> {
-        Self::with_rights(&json!({"userRoles": true, "keepLive": true}))
-    }
-
-    fn with_rights(rbac: &Value) -> Result<Self> {
+    /// The same, with more values.
+    pub(crate) fn with_webhook_and(values: &Value) -> Result<Self> {
+        let readme = json!({"attribution": {"admission": {"enabled": true}}, "rbac": {"userRoles": true}, "kubeProvider": {"allowedGitTargets": null}});
         let options = EnvOptions {
-            values: json!({"attribution": {"admission": {"enabled": true}}, "rbac": rbac, "kubeProvider": {"allowedGitTargets": null}}),
+            values: e2e::chart::overlay(readme, values),
             ..EnvOptions::default()
         };
         let control_plane = ControlPlane::builder()

@@ -8,7 +8,7 @@ use testkit::appliers::Flux;
 use super::company::{Company, TARGET};
 
 const READY: &str = r#"kubectl get kustomizations,helmreleases -A -o jsonpath='{.items[*].status.conditions[?(@.type=="Ready")].status}'"#;
-const FETCH: &str = "kubectl annotate --overwrite gitrepository flux-system -n flux-system reconcile.fluxcd.io/requestedAt=$(date +%s%N)";
+pub(super) const FETCH: &str = "kubectl annotate --overwrite gitrepository flux-system -n flux-system reconcile.fluxcd.io/requestedAt=$(date +%s%N)";
 /// What production deploys, apart from its own directory.
 const PRODUCTION: &str = "git pull --quiet; for path in apps/*/production infrastructure; do kubectl kustomize $path; done";
 
@@ -32,7 +32,7 @@ fn deploy() -> Result<(Company, Flux)> {
     Ok((company, flux))
 }
 
-fn bootstrap(company: &mut Company, cluster: &str, appliers: usize) -> Result<()> {
+pub(super) fn bootstrap(company: &mut Company, cluster: &str, appliers: usize) -> Result<()> {
     company.run(&format!(
         "kubectl create secret generic git -n flux-system --from-literal=username={GIT_USER} --from-literal=password={GIT_PASSWORD}
         kubectl apply -f clusters/{cluster}/sync.yaml"

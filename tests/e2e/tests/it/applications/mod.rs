@@ -12,4 +12,5 @@ mod left_out;
 mod no_folder;
 mod outage;
 pub(crate) mod recorded;
+mod rollback;
 mod two_targets;

@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::env::{OPERATOR_NAMESPACE, REPOSITORY};
+use serde_json::json;
 
 use super::company::{Company, TARGET};
 use super::recorded::{self, recolor};
@@ -81,7 +82,7 @@ fn without_a_recorded_coverage_the_condition_is_false(company: &mut Company) -> 
 
 #[test]
 fn a_pod_that_starts_in_a_git_outage_records_and_protects_edits() -> Result<()> {
-    let mut company = Company::with_keep_live()?;
+    let mut company = Company::with_webhook_and(&json!({"rbac": {"keepLive": true}}))?;
     recorded::deploy(&company.terminal, &company.env.git.url(REPOSITORY), 3)?;
     company.run(
         "kubectl create rolebinding ada -n shop --clusterrole=edit --user=ada

@@ -368,7 +368,8 @@ impl Object {
             .is_some_and(|(upgraded, stale)| upgraded <= stale);
         // Flux repeats a failed upgrade only as often as the release says, by default never.
         let is_stalled = has_failed && matches!(status.failure, Some(Failure::Helm(_)));
-        let is_forced = is_stale || is_stalled;
+        // After a rollback, a forced upgrade would deploy the failed one again.
+        let is_forced = (is_stale && !status.is_rolled_back) || is_stalled;
         status.applies(id, &self.served.kind).then_some(is_forced)
     }
 

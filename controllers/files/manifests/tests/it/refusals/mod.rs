@@ -169,6 +169,7 @@ fn issue_tested_in(issue: IssueKind) -> Option<&'static str> {
         | IssueKind::HelmValuesUnknown
         | IssueKind::HelmSearchRunning
         | IssueKind::HelmBusy
+        | IssueKind::HelmReleaseFailed
         | IssueKind::HelmTimeLimit
         | IssueKind::HelmRenderFailed
         | IssueKind::HelmUnsupportedEdit => Some("Helm values"),

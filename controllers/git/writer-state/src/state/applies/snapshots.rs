@@ -78,6 +78,8 @@ impl Applies {
             let mut known = BTreeSet::new();
             let folder = SharedFolder {
                 waiting: BTreeMap::new(),
+                waiting_fields: Vec::new(),
+                overruled_rollbacks: BTreeSet::new(),
                 reported: BTreeSet::new(),
                 applied: applied
                     .filter(|commit| known.insert(*commit))

@@ -50,7 +50,7 @@ impl BranchState {
         }
         if outcome.foreign.is_some() {
             self.targets.reconsider_refusals();
-            self.retry_broken_builds(now);
+            self.retry_after_foreign_commit(now);
             self.foreign = outcome.foreign;
         }
         for (key, mut objects) in outcome.changed_by_others {

@@ -18,6 +18,7 @@ pub(super) fn save(uid: &str, by: &str) -> Save {
             max_duration: 2_000,
         },
         commit_empty: false,
+        retries_failed_release: false,
         resume_only: false,
     }
 }

@@ -85,3 +85,41 @@ fn an_edit_is_planned_as_soon_as_helm_is_free_also_if_that_was_during_its_plan()
     sim.hold(&["web"], IssueKind::HelmBusy);
     assert_eq!(sim.next_plan(), 5);
 }
+
+#[test]
+fn a_save_can_take_an_edit_that_waits_for_a_failed_release_also_during_a_retry() {
+    for is_retrying in [false, true] {
+        let mut sim = planning();
+        sim.hold(&["web"], IssueKind::HelmReleaseFailed);
+        if is_retrying {
+            sim.next_plan();
+        }
+        sim.save(crate::save::Save {
+            retries_failed_release: true,
+            ..super::saves::save("forced", "alice")
+        });
+        if is_retrying {
+            sim.hold(&["web"], IssueKind::HelmReleaseFailed);
+        }
+
+        assert_eq!(sim.next_plan(), 0);
+        let overruled =
+            |sim: &Simulation| Vec::from_iter(sim.state.overruled_rollbacks(&target("a")));
+        assert_eq!(overruled(&sim), ["team-a"]);
+        sim.drain();
+        assert_eq!(sim.result("forced").0, crate::save::SaveResult::Committed);
+        assert!(overruled(&sim).is_empty() && sim.state.waiting_cause(&target("a")).is_none());
+    }
+}
+
+#[test]
+fn a_save_frees_no_release_that_only_others_have_edited() {
+    let mut sim = planning();
+    sim.hold(&["web"], IssueKind::HelmReleaseFailed);
+    sim.save(crate::save::Save {
+        retries_failed_release: true,
+        ..super::saves::save("forced", "bob")
+    });
+    sim.next_plan();
+    assert!(sim.state.overruled_rollbacks(&target("a")).is_empty());
+}

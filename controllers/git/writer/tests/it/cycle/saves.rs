@@ -22,6 +22,7 @@ fn save(target: &TargetConfig, commit_empty: bool) -> SaveWrite {
             max_duration: 0,
         },
         commit_empty,
+        retries_failed_release: false,
         resume_only: false,
     };
     SaveWrite {

@@ -47,6 +47,7 @@ impl Saves {
                     max_duration: 2_000,
                 },
                 commit_empty: false,
+                retries_failed_release: false,
                 resume_only: false,
             }),
         );

@@ -75,3 +75,16 @@ fn an_undone_edit_forces_no_upgrade() {
     world.read();
     assert!(world.take_requests().is_empty());
 }
+
+#[test]
+fn the_end_of_a_protection_forces_no_upgrade_after_a_rollback() {
+    for is_rolled_back in [false, true] {
+        let mut world = World::beside_helm();
+        world.is_rolled_back = is_rolled_back;
+        let fix = world.edit("fix");
+        world.apply("old");
+        world.report(fix, Outcome::Refused);
+        world.read();
+        assert_eq!(world.take_requests(), [!is_rolled_back]);
+    }
+}

@@ -15,6 +15,7 @@ pub(in crate::keep_live::protections) struct World {
     revision: Option<u64>,
     pub(super) upgraded_at: Option<Millis>,
     pub(super) failure: Option<Failure>,
+    pub(super) is_rolled_back: bool,
     pub(in crate::keep_live::protections) effects: Vec<Effect>,
 }
 
@@ -46,6 +47,7 @@ impl World {
             revision: None,
             upgraded_at: None,
             failure: None,
+            is_rolled_back: false,
             effects: Vec::new(),
         }
     }
@@ -196,6 +198,7 @@ impl World {
         };
         let status = Status {
             is_ready: true,
+            is_rolled_back: self.is_rolled_back,
             applier: Reference {
                 resource,
                 namespace: "shop".to_owned(),
