@@ -90,6 +90,12 @@ spec:
                 - Resolve
                 - CommitEmpty
                 type: string
+              whenReleaseFailed:
+                description: What to do with the creator's edits of a Helm release that Flux has rolled back. If omitted, they wait. Retry commits them, also those that wait already, so that Flux tries the failed upgrade again.
+                enum:
+                - Wait
+                - Retry
+                type: string
               window:
                 description: Which commit window to attach to, and when to close it.
                 properties:
