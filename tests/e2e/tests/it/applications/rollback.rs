@@ -89,7 +89,8 @@ fn an_edit_of_every_failed_value_frees_the_others(company: &Company) -> Result<(
 #[test]
 #[ignore = "suite flux"]
 fn no_edit_deploys_a_failed_release_again_unasked() -> Result<()> {
-    let mut company = Company::with_webhook_and(&json!({"helmValues": {"enabled": true}}))?;
+    let values = json!({"helmValues": {"enabled": true}, "rbac": {"keepLive": true}, "attribution": {"admission": {"keepLive": true}}});
+    let mut company = Company::with_webhook_and(&values)?;
     let _flux = Flux::start(&company.env.control_plane)?;
     company.copy_example("flux")?;
     company
