@@ -215,7 +215,7 @@ pub(crate) fn project(
 fn for_editor(refusal: &Refusal) -> Explanation {
     let Cause {
         message, remedy, ..
-    } = Cause::for_editor(refusal.code.as_str(), refusal.issue);
+    } = Cause::from(refusal).in_editors_words();
     Explanation::bare(Refusal {
         at: None,
         message,

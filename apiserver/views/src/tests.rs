@@ -365,6 +365,7 @@ fn each_unwritten_entry_of_an_object_has_its_own_name_and_a_restricted_author() 
             message: format!("{kind:?}"),
             remedy: String::new(),
             waits: false,
+            yields_to: None,
         },
         kind,
         fields: vec!["data.beta".to_owned()],

@@ -1,5 +1,6 @@
 //! Puts the result of an edit into words, for every command. Pure.
 
+use model::RefusalCode;
 use serde::Deserialize;
 
 /// The part of a GitChange's status that says where the edit is.
@@ -27,6 +28,19 @@ impl Whereabouts {
     /// Returns whether other values have taken its place, so that nothing is left to do about it.
     pub(crate) fn has_ended(&self) -> bool {
         self.is("Undone") || (self.is("Replaced") && !self.lost)
+    }
+
+    /// Returns whether a commit of somebody else stays instead of the edit, or of a part of it.
+    pub(crate) fn has_yielded(&self, reason: Option<&str>) -> bool {
+        let conflicts = [RefusalCode::DocumentChanged, RefusalCode::GitMayBeAhead];
+        self.state == NOT_WRITTEN
+            && !self.is("Undone")
+            && conflicts.iter().any(|code| Some(code.as_str()) == reason)
+    }
+
+    /// Returns whether its cause is still of interest. That of an edit that has yielded says what has replaced it.
+    pub(crate) fn needs_explanation(&self, reason: Option<&str>) -> bool {
+        !self.has_ended() || self.has_yielded(reason)
     }
 
     /// `reason` says why it waits or is not written.

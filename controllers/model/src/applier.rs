@@ -138,6 +138,9 @@ pub struct Sharing {
     /// Whether `spec.appliedBy` vouches for sources that are not the target's branch.
     #[serde(default)]
     pub trusts_other_sources: bool,
+    /// Set with `spec.keepLive`. Even a fresh edit then yields to a commit of its field since its base.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_live: bool,
     /// Set with `spec.appliers`. Only the files of `builds` are read then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub applications: Option<std::sync::Arc<crate::applications::Applications>>,

@@ -34,6 +34,7 @@ pub fn refusal(id: &ResourceId) -> Refusal {
             scope.unwrap_or_default()
         ),
         waits: false,
+        yields_to: None,
     }
 }
 

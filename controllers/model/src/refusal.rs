@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::name::CommitId;
 use crate::path::RepoPath;
 use crate::resource::ResourceId;
 
@@ -295,6 +296,34 @@ pub struct Refusal {
     /// Whether the cause may pass, so that the edit waits and is planned again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub waits: bool,
+    /// The commit of somebody else that stays instead of the edit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub yields_to: Option<CommitId>,
+}
+
+impl Refusal {
+    /// The remedy for an edit that has yielded. Until the commit is deployed, a repeated edit may change nothing.
+    pub const REPEAT_ONCE_DEPLOYED: &'static str =
+        "once that commit is deployed, run kubectl reverser repeat if the edit is still wanted";
+
+    /// Reports that the edit of `what`, a part of an object, yields to a commit.
+    pub fn yielded(object: &ResourceId, what: &str, commit: &CommitId) -> Self {
+        Self {
+            code: RefusalCode::DocumentChanged,
+            issue: None,
+            scope: RefusalScope::Object,
+            object: Some(object.clone()),
+            at: None,
+            actor: Actor::Author,
+            message: format!(
+                "commit {:.7} has changed {what} too, and stays in Git",
+                commit.as_str()
+            ),
+            remedy: Self::REPEAT_ONCE_DEPLOYED.to_owned(),
+            waits: false,
+            yields_to: Some(commit.clone()),
+        }
+    }
 }
 
 impl RefusalCode {
@@ -359,6 +388,7 @@ mod tests {
             message: "the file does not parse".to_owned(),
             remedy: "repair it, or list it in .gittargetignore".to_owned(),
             waits: false,
+            yields_to: None,
         };
         assert_eq!(
             refusal.to_string(),

@@ -231,6 +231,7 @@ impl<T> Admission<T> {
             message,
             remedy,
             waits: false,
+            yields_to: None,
         }))
     }
 }
@@ -259,6 +260,7 @@ fn not_admitted<S>(consumer: &Consumer, holder: &GrantHolder, grants: &[Grant<S>
         ),
         remedy: format!("ask the owner of {holder} for a grant"),
         waits: false,
+        yields_to: None,
     }
 }
 

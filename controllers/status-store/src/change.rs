@@ -114,6 +114,9 @@ pub struct Cause {
     /// Whether it is that of several edits of one object, which were planned together.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_of_several: bool,
+    /// The commit of somebody else that stays instead of the edit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub yields_to: Option<model::CommitId>,
     pub message: String,
     pub remedy: String,
 }
@@ -134,6 +137,7 @@ impl From<&model::Refusal> for Cause {
             issue: refusal.issue,
             field: refusal.at.as_ref().and_then(|at| at.field.clone()),
             is_of_several: false,
+            yields_to: refusal.yields_to.clone(),
             message: file.unwrap_or_default() + &refusal.message,
             remedy: refusal.remedy.clone(),
         }

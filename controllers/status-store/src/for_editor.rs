@@ -1,9 +1,10 @@
 //! What is reported to an editor about an edit that is not written.
 //!
 //! The planner's own message may name files, appliers and objects of other namespaces. So these texts are made of the
-//! typed reason alone, and of what her object shows: the name of one of its fields, or of its HelmRelease.
+//! typed reason alone, of the id of a commit, and of what her object shows: the name of one of its fields, or of its
+//! HelmRelease.
 
-use model::{ApplierOwner, IssueKind};
+use model::{ApplierOwner, IssueKind, Refusal};
 
 use crate::Cause;
 use crate::change::is_unplaced;
@@ -27,14 +28,29 @@ impl Cause {
             issue,
             field: None,
             is_of_several: false,
+            yields_to: None,
             message: message.to_owned(),
             remedy: remedy.to_owned(),
         }
     }
 
-    /// Returns this cause in those words. It names its field if that is one of several edited ones.
-    pub(crate) fn of_edit(&self, fields: &[String], waits: bool) -> Self {
+    /// Returns this cause in those words.
+    #[must_use]
+    pub fn in_editors_words(&self) -> Self {
         let mut cause = Self::for_editor(&self.reason, self.issue);
+        if let Some(commit) = &self.yields_to {
+            cause.message = format!(
+                "commit {:.7} has changed the same field, and stays in Git",
+                commit.as_str()
+            );
+            Refusal::REPEAT_ONCE_DEPLOYED.clone_into(&mut cause.remedy);
+        }
+        cause
+    }
+
+    /// The same. It names its field if that is one of several edited ones.
+    pub(crate) fn of_edit(&self, fields: &[String], waits: bool) -> Self {
+        let mut cause = self.in_editors_words();
         let names_its_wait = matches!(
             self.issue,
             Some(

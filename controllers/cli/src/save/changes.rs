@@ -136,7 +136,7 @@ impl fmt::Display for Change {
         let status = &self.status;
         write!(f, ": {}", status.at.words(status.reason.as_deref()))?;
         let details = [&status.message, &status.remedy].into_iter().flatten();
-        let mut details = details.filter(|_| !status.at.has_ended());
+        let mut details = details.filter(|_| status.at.needs_explanation(status.reason.as_deref()));
         details.try_for_each(|text| write!(f, "; {text}"))
     }
 }

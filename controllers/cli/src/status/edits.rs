@@ -166,7 +166,7 @@ impl Edit {
         let mut notes = Vec::new();
         let command =
             |name: &str| format!("{} {name} {}{scope}", own_name(), self.subject.operand());
-        if self.differs || !self.at.has_ended() {
+        if self.differs || self.at.needs_explanation(self.reason.as_deref()) {
             notes.extend(self.message.iter().chain(&self.remedy).cloned());
         }
         if self.at.is("NotDeployed") {

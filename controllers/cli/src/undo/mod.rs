@@ -31,7 +31,8 @@ const CODES: &str = "Exit codes:
   0  the object is changed, or needs no change
   1  failed
   2  invalid input or kubeconfig
-  3  nothing is changed: no such edit is known, a value is not recorded, or the field has changed since
+  3  nothing is changed: no such edit is known, a value is not recorded, the field has changed since,
+     or the edit to repeat has yielded to a commit that is not deployed yet
   4  nothing is changed, because you have not confirmed it";
 
 /// Arguments of `undo`.
@@ -136,7 +137,11 @@ fn run(
         namespace: to_namespace.unwrap_or(namespace),
         name: &name,
     };
-    destination.change(action, &edits, arguments.yes)
+    let is_in_place =
+        destination.cluster.server == cluster.server && destination.namespace == namespace;
+    let if_unchanged =
+        record::why_not_repeatable(&edits).filter(|_| action == Action::Repeat && is_in_place);
+    destination.change(action, &edits, arguments.yes, if_unchanged.as_deref())
 }
 
 fn stop(reason: &str) -> Verdict {
@@ -168,7 +173,7 @@ impl Object<'_> {
             let chosen = record::choose(&changes, &choice, action);
             let obstacle = self.obstacle(&chosen, action, commit.is_some());
             let is_pending = |it: &&Change| {
-                it.status.state == "Pending" && it.spec.operation.as_deref() == Some("Update")
+                it.status.at.state == "Pending" && it.spec.operation.as_deref() == Some("Update")
             };
             match obstacle {
                 None => return Ok(Ok(chosen.into_iter().cloned().collect())),
@@ -205,7 +210,7 @@ impl Object<'_> {
             (Some("Create"), Action::Repeat) => {
                 Some("the edit has created the object, whose content is not recorded; apply its manifest".to_owned())
             }
-            (Some("Delete"), Action::Undo) => Some(match &edit.status.commit {
+            (Some("Delete"), Action::Undo) => Some(match &edit.status.at.commit {
                 Some(commit) => format!("the edit has deleted the object; in a clone, run git revert {commit:.7}"),
                 None => "the edit has deleted the object, and Git has no commit of that".to_owned(),
             }),
@@ -234,8 +239,8 @@ impl Object<'_> {
             })
         });
         // A mirror of the same object records no values.
-        if changes.iter().any(|it| it.status.result.is_some()) {
-            changes.retain(|it| it.status.result.is_some());
+        if changes.iter().any(|it| it.status.at.result.is_some()) {
+            changes.retain(|it| it.status.at.result.is_some());
         }
         changes.sort_by_key(|it| it.spec.resource_version.parse::<u64>().ok());
         Ok(changes)
@@ -252,12 +257,14 @@ impl Object<'_> {
         Ok(name.unwrap_or_default().to_owned())
     }
 
-    /// Shows the change, asks, and patches the version that it has read.
+    /// Shows the change, asks, and patches the version that it has read. `if_unchanged` says why it is a failure if
+    /// there is nothing to change.
     fn change(
         &self,
         action: Action,
         edits: &[Change],
         is_confirmed: bool,
+        if_unchanged: Option<&str>,
     ) -> Result<Verdict, Problem> {
         let (operand, namespace) = (self.operand(), self.namespace);
         let (objects, name) = (collection(self.served, namespace), self.name.as_str());
@@ -271,6 +278,9 @@ impl Object<'_> {
             let mut wanted = live.clone();
             let steps = match change::apply(&mut wanted, &edits, action) {
                 Ok(steps) if steps.is_empty() => {
+                    if let Some(reason) = if_unchanged {
+                        return Ok(stop(reason));
+                    }
                     return print(&format!("{operand} unchanged\n")).map(|()| Verdict::Fine);
                 }
                 Ok(steps) if shown.as_ref().is_none_or(|it| *it == steps) => steps,

@@ -1,10 +1,32 @@
 //! Chooses the edits that `undo` or `repeat` is about. Pure.
 
+use serde::Deserialize;
+
 use super::change::Action;
 use crate::result::Whereabouts;
 use crate::views::View;
 
-pub(super) type Change = View<Whereabouts>;
+pub(super) type Change = View<Status>;
+
+#[derive(Clone, Deserialize)]
+pub(super) struct Status {
+    #[serde(flatten)]
+    pub(super) at: Whereabouts,
+    reason: Option<String>,
+    message: Option<String>,
+}
+
+/// Returns why Git does not get these edits by repeating them, if they are all still live.
+pub(super) fn why_not_repeatable(edits: &[Change]) -> Option<String> {
+    let mut statuses = edits.iter().map(|edit| &edit.status);
+    let yielded = statuses.find(|status| status.at.has_yielded(status.reason.as_deref()))?;
+    let cause = yielded.message.as_deref();
+    Some(format!(
+        "the edit was not committed: {}. It is still live, so there is nothing to repeat yet; \
+         run this again once Git's value is deployed, or make the change in Git",
+        cause.unwrap_or("Git has another value")
+    ))
+}
 
 /// Which of an object's edits are meant.
 pub(super) enum Choice<'a> {
@@ -23,6 +45,7 @@ pub(super) fn choose<'c>(
         Choice::InCommit(start) => {
             let has_it = |it: &&Change| {
                 it.status
+                    .at
                     .commit
                     .as_ref()
                     .is_some_and(|it| it.starts_with(start))

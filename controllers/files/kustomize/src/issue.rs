@@ -108,6 +108,7 @@ impl Issue {
             message: format!("{}: {}", self.feature, self.message),
             remedy: self.remedy.clone(),
             waits: false,
+            yields_to: None,
         }
     }
 }

@@ -114,5 +114,6 @@ pub(crate) fn refusal(code: RefusalCode, id: &ResourceId, message: &str, remedy:
         message: message.to_owned(),
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }

@@ -10,8 +10,8 @@ use manifests::plan::wanted_whole;
 use manifests::{DecidedActions, Decision, FileContent, FileEdit, Outcome, Policy, yaml};
 use model::fields::diff_by_name;
 use model::{
-    Edit, FieldPath, FileTree, IssueKind, Location, ReadError, Refusal, RefusalCode, ResourceId,
-    ServedType,
+    CommitId, Edit, FieldPath, FileTree, IssueKind, Location, ReadError, Refusal, RefusalCode,
+    ResourceId, ServedType,
 };
 use routes::{Files, Route, Site, Stop, Wish};
 use serde_json::Value;
@@ -136,7 +136,7 @@ impl Router<'_, '_> {
             .helm
             .as_mut()
             .map(|it| Parents::new(&mut *it.program, live));
-        let Some((_, document)) = self
+        let Some((file, document)) = self
             .route
             .document(tree, parents.as_mut().map(|it| it as _))?
         else {
@@ -170,7 +170,9 @@ impl Router<'_, '_> {
         }
         let is_git_ahead =
             self.route.is_ahead(&document) || self.route.has_newer_variable(&document);
-        if let Some(routed) = self.check_old_values(&edit, before, &open, is_git_ahead) {
+        let unseen = &self.policy.unseen_commits;
+        let commit = unseen.last_changing(&edit, |changed| *changed == file);
+        if let Some(routed) = self.check_old_values(&edit, before, &open, is_git_ahead, commit) {
             return Ok(routed);
         }
         if let Some(refusal) =
@@ -241,6 +243,7 @@ impl Router<'_, '_> {
         deployed: &Value,
         open: &[FieldPath],
         is_git_ahead: bool,
+        unseen_commit: Option<&CommitId>,
     ) -> Option<Routed> {
         let changed = edit.changed_fields().unwrap_or_default().iter();
         let changed = Vec::from_iter(changed.filter(|it| open.iter().any(|own| own.overlaps(it))));
@@ -266,6 +269,9 @@ impl Router<'_, '_> {
         );
         let field = changed.into_iter().find(|it| differ(it, deployed, &old))?;
         let name = field.to_string();
+        if let Some(commit) = unseen_commit {
+            return Some(Routed::Refused(Refusal::yielded(edit.id(), &name, commit)));
+        }
         let message = format!(
             "the change of {} is not written, because Git deploys another value there than the edit has replaced",
             name.trim_start_matches('.')

@@ -144,7 +144,9 @@ impl SaveWrite {
             Some(DraftResult::Classified(verdict)) => {
                 let left_out = verdict.details.left_out.first_key_value();
                 let refusals = verdict.refused.values().filter(is_unwritten);
-                describe_refusals(refusals).or_else(|| {
+                let omitted = verdict.details.omitted.values();
+                let yielded = omitted.filter(|report| report.yields_to.is_some());
+                describe_refusals(refusals.chain(yielded)).or_else(|| {
                     left_out
                         .map(|(object, why)| format!("{object} was not written: {}", why.message))
                 })

@@ -142,5 +142,6 @@ pub fn unknown_editor(id: &ResourceId, entry: &str) -> Refusal {
             "add {entry:?} to spec.editors to commit its changes, or list them in spec.exclude"
         ),
         waits: false,
+        yields_to: None,
     }
 }

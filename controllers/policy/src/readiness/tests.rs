@@ -59,6 +59,7 @@ fn refusal(code: RefusalCode, message: &str) -> Refusal {
         message: message.to_owned(),
         remedy: "move it".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 

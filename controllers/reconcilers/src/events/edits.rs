@@ -142,7 +142,7 @@ fn event(row: &Row) -> Option<PendingEvent> {
 pub(super) fn lost_event(refusal: &Refusal, live: &LiveReference) -> Option<PendingEvent> {
     let Cause {
         message, remedy, ..
-    } = Cause::for_editor(refusal.code.as_str(), refusal.issue);
+    } = Cause::from(refusal).in_editors_words();
     let what = match refusal.code {
         model::RefusalCode::NotWatched => "the edit is not committed, and can be reverted",
         _ => "an edit was reverted before it reached Git",

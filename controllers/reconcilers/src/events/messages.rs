@@ -406,6 +406,7 @@ mod tests {
             message: "a sensitive object needs encryption".to_owned(),
             remedy: "set spec.encryption".to_owned(),
             waits: false,
+            yields_to: None,
         };
         let pending = occurrence_event(
             &Occurrence::Refused {
@@ -448,6 +449,7 @@ mod tests {
             message: "the file does not parse".to_owned(),
             remedy: "mend the file, or list it in .gittargetignore".to_owned(),
             waits: false,
+            yields_to: None,
         };
         let about = ObjectReference {
             kind: Some("GitTarget".to_owned()),

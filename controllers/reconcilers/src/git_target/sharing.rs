@@ -124,6 +124,7 @@ pub(super) fn settings(observed: &Observed) -> Sharing {
                 .clone()
                 .all(|found| found.path.is_none() && found.state != ApplierState::OtherSource),
         trusts_other_sources: declared(&observed.subject.object).is_some(),
+        keeps_live: observed.subject.object.spec.keep_live.is_some(),
         builds: appliers.filter_map(|found| found.build.clone()).collect(),
         substitutes: observed.findings.substitutes(),
         paths: observed

@@ -240,6 +240,7 @@ fn refusal(code: RefusalCode) -> Refusal {
         message: "no".to_owned(),
         remedy: "change it".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -930,6 +931,7 @@ fn a_waiting_change_is_not_in_sync_although_no_object_differs() {
         message: "a file is missing".to_owned(),
         remedy: "add it".to_owned(),
         waits: false,
+        yields_to: None,
     };
     let view = TargetView {
         waiting: Some(cause),

@@ -215,6 +215,7 @@ fn from_status(stored: &UnwrittenChange, is_owned: bool) -> Option<Unwritten> {
         message: stored.message.clone(),
         remedy: stored.remedy.clone(),
         waits: false,
+        yields_to: None,
     };
     let entry = Unwritten {
         kind: status_store::UnwrittenKind::Fields,

@@ -62,6 +62,8 @@ pub fn quiet(record: &Record, tip: usize, [before, after]: [&str; 2]) -> Vec<Str
 }
 
 /// Rule 5: no late edit undoes a commit, and an Event names each commit that a fresh edit overwrites.
+///
+/// With `spec.keepLive`, a fresh edit overwrites none since its base.
 pub fn yielding(record: &Record) -> Vec<String> {
     let mut failures = Vec::new();
     for (index, causes) in causes(record) {
@@ -247,6 +249,11 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
         return Some(format!(
             "the late edit #{number} undoes a commit ({conflict:?})"
         ));
+    }
+
+    let is_overwrite = |conflict: &Conflict| matches!(conflict, Conflict::Changed(_));
+    if record.keeps_live && !found.is_empty() && found.iter().all(is_overwrite) {
+        return Some(format!("#{number} overwrites a commit despite keepLive"));
     }
 
     if record.unannounced.contains(&index) && record.excuses(KnownFault::KillLosesReport) {

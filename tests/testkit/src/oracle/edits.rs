@@ -88,10 +88,14 @@ fn is_hidden(record: &Record, value: &str) -> bool {
     record.secrets.iter().any(|secret| value.contains(secret))
 }
 
-/// Returns whether a late edit may have yielded in a cycle whose process was killed before it reported anything.
+fn may_yield(record: &Record, action: &Action) -> bool {
+    record.keeps_live || action.timing != Timing::Fresh
+}
+
+/// Returns whether an edit may have yielded in a cycle whose process was killed before it reported anything.
 fn has_yielded_unannounced(record: &Record, number: usize, key: &Key) -> bool {
     let action = &record.actions[number];
-    let Some(receipt) = action.receipt.filter(|_| action.timing != Timing::Fresh) else {
+    let Some(receipt) = action.receipt.filter(|_| may_yield(record, action)) else {
         return false;
     };
     (action.tip + 1..=receipt.tip).any(|commit| {
@@ -199,7 +203,7 @@ fn is_justified(record: &Record, report: &Report, number: usize, key: &Key) -> b
                     .any(|commit| commit.changes.get(key) == Some(&None));
             is_held
                 || may_be_upgrade
-                || (action.timing != Timing::Fresh && may_conflict(record, number, key, tip))
+                || (may_yield(record, action) && may_conflict(record, number, key, tip))
         }
         // Only a list, a text or a new document can carry a value from a pause.
         "Paused" => record.actions.iter().enumerate().any(|(other, paused)| {

@@ -19,6 +19,8 @@ pub struct Record {
     pub reports: Vec<Report>,
     /// Whether `kubectl apply` is how commits get into the cluster.
     pub has_pipeline: bool,
+    /// Whether the target has `spec.keepLive`, so that a fresh edit yields to a commit too.
+    pub keeps_live: bool,
     /// The objects that a rollback or selective sync has kept from following Git, and from when.
     pub held: BTreeMap<String, Timestamp>,
     /// The commits that an Event `CommitOverwritten` names.

@@ -26,6 +26,7 @@ fn play(story: &str) -> Record {
         let (verb, words) = step.split_once(' ').unwrap_or((step, ""));
         let (tip, actions) = (record.commits.len().saturating_sub(1), record.actions.len());
         match verb {
+            "keep-live" => record.keeps_live = true,
             "heal" => live.clone_from(&first),
             "apply" => live.clone_from(&git),
             "rollback" => record.held.extend([("web".to_owned(), at)]),
@@ -197,6 +198,7 @@ fn a_report_excuses_an_edit_only_if_its_cause_occurred() {
         "edit x=1, late, push x=2, ends, report DocumentChanged x",
         "edit x=1, late, push x=1, push x=old, ends, report DocumentChanged x",
         "edit gone, late, push y=2, ends, report DocumentChanged name",
+        "keep-live, edit x=1, fresh, push x=2, ends, report DocumentChanged x",
         "supply x, edit x=1, ends, report SuppliedByApplier x",
     ];
     let failing = [
@@ -205,6 +207,7 @@ fn a_report_excuses_an_edit_only_if_its_cause_occurred() {
         "edit x=1, report UnsupportedContent x",
         "edit x=1, fresh, push x=2, ends, report DocumentChanged x",
         "edit x=1, late, push y=2, ends, report DocumentChanged x",
+        "keep-live, edit x=1, fresh, push y=2, ends, report DocumentChanged x",
         "push x=2, edit x=1, late, ends, report DocumentChanged x",
         "edit text#a=1, late, push text#b=2, ends, report DocumentChanged text",
     ];
@@ -218,10 +221,13 @@ fn only_a_fresh_edit_overwrites_a_commit_and_an_event_names_that() {
         "edit x=1, late, push y=2, commit x=1",
         "edit x=1, late, push x=2, push x=old, commit x=1",
         "push x=2, edit x=1, late, commit x=1",
+        "keep-live, edit x=1, push y=2, commit x=1",
+        "keep-live, edit x=1, push x=2, push x=old, commit x=1",
         "edit text#a=1, late, push text#b=2, commit text#a=1",
     ];
     let failing = [
         "edit x=1, push x=2, commit x=1",
+        "keep-live, edit x=1, push x=2, commit x=1, event 1",
         "edit x=1, push x=2, push y=2, commit x=1, event 2",
         "edit x=1, late, push x=2, commit x=1, event 1",
         "edit x=1, late, push x=1, push x=old, commit x=1",

@@ -73,6 +73,7 @@ impl Reason {
             message: format!("the change of {what} is not written, because {why}"),
             remedy: format!("{remedy}, or undo the change in the cluster"),
             waits: false,
+            yields_to: None,
         };
         FieldOutcome {
             id: id.clone(),

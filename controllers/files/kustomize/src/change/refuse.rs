@@ -152,5 +152,6 @@ fn refusal(issue: IssueKind, at: Location, actor: Actor, message: String, remedy
         message,
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }

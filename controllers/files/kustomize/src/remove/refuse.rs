@@ -147,5 +147,6 @@ fn refusal(
         message,
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }

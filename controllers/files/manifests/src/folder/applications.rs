@@ -42,6 +42,7 @@ impl Folder {
             message: format!("{unknown} yet, so edits wait"),
             remedy: "if this lasts, see the condition AppliersObserved".to_owned(),
             waits: false,
+            yields_to: None,
         })
     }
 
@@ -97,6 +98,7 @@ fn missing_path(path: &FolderPath) -> Refusal {
         message: format!("the branch has no folder {path}"),
         remedy: "if it has moved, let the applier's parent apply the new path".to_owned(),
         waits: true,
+        yields_to: None,
     }
 }
 
@@ -134,6 +136,7 @@ impl<'a> AcceptedFolder<'a> {
             ),
             remedy: issue.remedy.clone(),
             waits: true,
+            yields_to: None,
         })
     }
 

@@ -27,6 +27,7 @@ pub(crate) fn folder_issue(
         message: message.into(),
         remedy: remedy.into(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -46,6 +47,7 @@ pub(crate) fn unusable(folder: Option<RepoPath>, one: &Unusable) -> Refusal {
         message: format!("\"{}\" cannot be read: {}", one.escaped(), one.rule),
         remedy: "rename the file, or move it out of the folder".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 

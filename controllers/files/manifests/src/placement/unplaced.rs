@@ -87,6 +87,7 @@ impl Unplaced {
             message: format!("cannot choose a file for {id}: {self}"),
             remedy: self.remedy(),
             waits: false,
+            yields_to: None,
         }
     }
 

@@ -156,5 +156,6 @@ fn refusal(code: RefusalCode, id: &ResourceId, message: String, remedy: &str) ->
         message,
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }

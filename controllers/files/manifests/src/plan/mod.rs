@@ -81,6 +81,7 @@ pub(crate) mod tests;
 mod texts;
 mod undocumented;
 mod units;
+mod unseen_commits;
 mod unwritten;
 mod versions;
 mod wanted;
@@ -120,6 +121,7 @@ pub use scaling::{
     accept_scaling_by, autoscaler_type, report_unknown_scaling, scales, with_manual_scaling,
 };
 pub use units::{dangling_references, units};
+pub use unseen_commits::{UnseenCommit, UnseenCommits};
 pub use unwritten::{Differences, OpaqueDigests, OpaqueValues, report_reset_accounts};
 pub use versions::in_other_versions;
 pub use wanted::{as_stored, wanted_whole, without_defaults};

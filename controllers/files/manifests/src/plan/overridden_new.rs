@@ -136,5 +136,6 @@ fn refusal(object: &Edit, path: &RepoPath, applier: &str, effect: Effect) -> Ref
         message: format!("{id} gets no document, because {applier} {cause}"),
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }

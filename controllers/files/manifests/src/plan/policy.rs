@@ -70,6 +70,8 @@ pub struct Policy {
     pub applier_keys: BTreeMap<model::ResourceId, BTreeSet<sops::Recipient>>,
     /// For each new object, the releases in its namespace, and what connects it with their output.
     pub release_affinities: BTreeMap<model::ResourceId, Vec<(model::ApplierOwner, Affinity)>>,
+    /// The commits that edits yield to where the rule for conflicts cannot see them.
+    pub unseen_commits: super::UnseenCommits,
 }
 
 impl Policy {
@@ -100,6 +102,7 @@ impl Policy {
             live: LiveGenerations::default(),
             applier_keys: BTreeMap::new(),
             release_affinities: BTreeMap::new(),
+            unseen_commits: super::UnseenCommits::default(),
         }
     }
 
@@ -126,6 +129,13 @@ impl Policy {
     /// Returns what a target with `spec.appliers` covers.
     pub fn applications(&self) -> Option<&Applications> {
         self.sharing.as_ref()?.applications.as_deref()
+    }
+
+    /// Whether a fresh edit yields to a commit of its field, as a late one does.
+    pub fn yields_to_commits(&self) -> bool {
+        self.sharing
+            .as_ref()
+            .is_some_and(|sharing| sharing.keeps_live)
     }
 
     /// Whether an edit may also go to the settings of its applier, or to a template. A person reviews a working copy.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kustomize::change::{ObjectKey, RemoteEdit, RemoteOverride, override_remote};
 use kustomize::overlay::Overlay;
 use kustomize::{BuildError, PatchMode, stem_of};
-use model::{Edit, FieldPath, FolderPath, ReadError, ResourceId};
+use model::{Edit, FieldPath, FolderPath, ReadError, Refusal, ResourceId};
 use serde_json::Value;
 
 use super::applied::{edited_fields, is_edit};
@@ -60,6 +60,9 @@ impl<'a> Planner<'a, '_> {
             return Ok(None);
         };
 
+        if let Some(refusal) = self.yield_to_patch(object, &authored) {
+            return Ok(Some(Decision::refused(refusal)));
+        }
         let kustomization = self.kustomization_of(root);
         let files = match self.check_override(root, object, authored) {
             Ok(files) => files,
@@ -152,6 +155,20 @@ impl<'a> Planner<'a, '_> {
             Err(BuildError::Refused(_)) => Ok(None),
             Err(BuildError::Unreadable(error)) => Err(error),
         }
+    }
+
+    /// Refuses an override that would replace the value which an unseen commit has put into a patch.
+    fn yield_to_patch(&self, object: &Edit, authored: &RemoteOverride) -> Option<Refusal> {
+        let (held, files) = (&authored.before, authored.files.as_ref().ok()?);
+        let unseen = &self.policy.unseen_commits;
+        let commit = unseen.last_changing(object, |file| files.contains_key(file))?;
+
+        let states = [&object.before(), &**object]
+            .map(|state| wanted_whole(held, state, &self.policy.defaults));
+        let has_third_value =
+            |field: &&FieldPath| states.iter().all(|state| differ(field, held, state));
+        let field = edited_fields(object).find(has_third_value)?;
+        Some(Refusal::yielded(object.id(), &field.to_string(), commit))
     }
 
     /// Returns the files of an override, or why it is not written.

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use manifests::kustomize::PatchMode;
+use manifests::plan::{UnseenCommit, UnseenCommits};
 use manifests::{Decision, Intent, Outcome};
 use model::applier_build::Overrides;
 use model::live_appliers::LiveAppliers;
-use model::{Edit, FolderPath, RefusalCode};
+use model::{CommitId, Edit, FolderPath, RefusalCode, RepoPath};
 use serde_json::{Value, json};
 
 use crate::applications::{build, cover};
@@ -150,6 +151,40 @@ fn a_value_of_a_persons_patch_changes_there() {
     let outcome = change(&mut repo, "replicas: 1", "replicas: 3");
     assert_eq!(outcome.edits.len(), 1, "{:?}", outcome.decisions);
     assert!(repo.text("production/size.yaml").contains("replicas: 3"));
+}
+
+#[test]
+fn an_edit_yields_to_an_unseen_commit_of_its_value_in_a_patch() {
+    let [base, release] = ["1", "2"].map(|digit| CommitId::new(digit.repeat(40)).unwrap());
+    for (in_patch, changed_file, yields) in [
+        (2, "production/size.yaml", true),
+        (1, "production/size.yaml", false),
+        (2, "staging/kustomization.yaml", false),
+    ] {
+        let patch = format!(
+            "apiVersion: apps/v1\nkind: Deployment\nmetadata: {{name: addon, namespace: demo}}\nspec:\n  replicas: {in_patch}\n"
+        );
+        let mut repo =
+            repository("patches:\n- path: size.yaml\n").with("production/size.yaml", &patch);
+        let commit = UnseenCommit {
+            id: release.clone(),
+            files: [RepoPath::new(changed_file).unwrap()].into(),
+        };
+        repo.policy.unseen_commits = UnseenCommits([(base.clone(), vec![commit])].into());
+        let mut intents = applied(&repo, ADDON, &ADDON.replace("replicas: 1", "replicas: 3"));
+        Arc::make_mut(&mut intents[0].edits_mut()[0]).timing.base = Some(base.clone());
+
+        let outcome = repo.apply(&intents);
+        let winner = outcome
+            .refusals()
+            .find_map(|refusal| refusal.yields_to.as_ref());
+        assert_eq!(
+            winner,
+            yields.then_some(&release),
+            "{in_patch} {changed_file}"
+        );
+        assert_eq!(outcome.edits.is_empty(), yields);
+    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use helm::{ChartSource, Failure, Program};
 use manifests::plan::wanted_whole;
 use manifests::text_check::{all_text, scalars};
 use model::fields::{diff_by_name, put};
-use model::{CommitId, Edit, FieldPath, RefusalCode, Timing};
+use model::{CommitId, Edit, FieldPath, Refusal, RefusalCode, Timing};
 use serde_json::Value;
 
 use super::Work;
@@ -109,6 +109,7 @@ impl Earlier<'_> {
                 edit: Some(edit),
                 timing: &edit.timing,
                 is_applied_by_hand: false,
+                yields_to_commits: self.workspace.policy.yields_to_commits(),
             };
             let mut git = ReleaseInGit {
                 earlier: self,
@@ -134,7 +135,7 @@ impl Earlier<'_> {
                         differences
                             .omitted
                             .entry(id.clone())
-                            .or_insert_with(|| may_be_ahead(edit, field));
+                            .or_insert_with(|| may_be_ahead(edit, field, resolution.yields_to()));
                         continue;
                     }
                     Verdict::Superseded => continue,
@@ -285,7 +286,13 @@ fn may_revert(before: &Version, after: &Version, edit: &Edit) -> bool {
         })
 }
 
-fn may_be_ahead(edit: &Edit, field: &FieldPath) -> model::Refusal {
+fn may_be_ahead(edit: &Edit, field: &FieldPath, commit: Option<&CommitId>) -> Refusal {
+    if let Some(commit) = commit {
+        return Refusal {
+            code: RefusalCode::GitMayBeAhead,
+            ..Refusal::yielded(edit.id(), &format!("the value behind {field}"), commit)
+        };
+    }
     refusal(
         RefusalCode::GitMayBeAhead,
         edit.id(),

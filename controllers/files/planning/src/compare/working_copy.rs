@@ -106,6 +106,7 @@ pub(super) fn resolve(
             edit: Some(edit),
             timing: &edit.timing,
             is_applied_by_hand: true,
+            yields_to_commits: false,
         };
         let Ok(resolution) = conflicts::resolve(subject, tip, &mut versions);
         resolution

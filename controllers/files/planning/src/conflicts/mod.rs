@@ -28,6 +28,8 @@ pub struct Subject<'a> {
     pub timing: &'a Timing,
     /// Whether `kubectl apply` is how commits get into the cluster.
     pub is_applied_by_hand: bool,
+    /// Whether it yields to a commit of its field even if it is fresh, as with `spec.keepLive`.
+    pub yields_to_commits: bool,
 }
 
 /// The history of the changed object. Every method may block.

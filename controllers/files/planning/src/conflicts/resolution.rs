@@ -25,7 +25,7 @@ pub enum Verdict {
     Written(Option<CommitId>),
     /// Both sides have changed a text, and this has the lines of both.
     Merged(String),
-    /// A commit may be newer than the edit, which is late.
+    /// A commit may be newer than the edit, which is late or yields to commits.
     GitStays,
     /// A commit may be newer than the edit, which is fresh and wins.
     Overwrites(Option<CommitId>),
@@ -55,10 +55,15 @@ pub struct Resolution {
     verdicts: Vec<(FieldPath, Verdict)>,
     /// The fields that Git keeps, as reports show them.
     names: Vec<String>,
+    yields_to: Option<CommitId>,
 }
 
 impl Resolution {
-    pub(super) fn new(verdicts: Vec<(FieldPath, Verdict)>, document: Option<&Value>) -> Self {
+    pub(super) fn new(
+        verdicts: Vec<(FieldPath, Verdict)>,
+        yields_to: Option<CommitId>,
+        document: Option<&Value>,
+    ) -> Self {
         let kept = verdicts.iter().filter(|(_, verdict)| verdict.keeps_git());
         let name = |(field, _): &(FieldPath, Verdict)| {
             let mut field = field.clone();
@@ -67,7 +72,16 @@ impl Resolution {
         };
 
         let names = kept.filter_map(name).take(NAMED_FIELDS).collect();
-        Self { verdicts, names }
+        Self {
+            verdicts,
+            names,
+            yields_to,
+        }
+    }
+
+    /// Returns the commit that stays instead of a field, if the change yields to commits and that one is known.
+    pub fn yields_to(&self) -> Option<&CommitId> {
+        self.yields_to.as_ref()
     }
 
     pub fn verdicts(&self) -> &[(FieldPath, Verdict)] {
@@ -120,6 +134,9 @@ impl Resolution {
             names => names,
         };
 
+        if let Some(commit) = &self.yields_to {
+            return Some(Refusal::yielded(id, &what, commit));
+        }
         Some(match verdict {
             Verdict::EarlierCommit => refusal(
                 RefusalCode::GitMayBeAhead,

@@ -38,9 +38,15 @@ pub fn resolve<G: Git>(
         verdicts.push((field.clone(), rule.decide(field)?));
     }
 
+    let yields_to = rule.winning_commit(&verdicts)?;
+
     let tip = &rule.renderings.tip;
     keep_together(&mut verdicts, tip);
-    Ok(Resolution::new(verdicts, tip.document.as_deref()))
+    Ok(Resolution::new(
+        verdicts,
+        yields_to,
+        tip.document.as_deref(),
+    ))
 }
 
 struct Rule<'a, 'g, G> {
@@ -92,10 +98,37 @@ impl<G: Git> Rule<'_, '_, G> {
         if self.follows_others(field)? {
             return Ok(Verdict::Written(self.unseen_commit(field)?));
         }
-        if timing.is_late() {
+        if timing.is_late() || (self.subject.yields_to_commits && !self.is_as_at_base(field)?) {
             return Ok(Verdict::GitStays);
         }
         Ok(Verdict::Overwrites(self.overwritten_commit(field)?))
+    }
+
+    /// Returns whether others have taken their changes back. That stands for "the tip has old" if old is unknown.
+    fn is_as_at_base(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+        let edit = self.subject.edit;
+        if edit.is_some_and(|edit| edit.knows_old(field)) {
+            return Ok(false);
+        }
+        let changes = self.changes_by_others(field)?;
+        let at_base = changes.last().and_then(|first| first.before.as_ref());
+        let at_tip = self.renderings.tip.content(edit, field);
+        Ok(at_base.is_some_and(|base| base.content(edit, field) == at_tip))
+    }
+
+    /// Returns the commit that the report names: the last one of the first field that has yielded.
+    fn winning_commit(
+        &mut self,
+        verdicts: &[(FieldPath, Verdict)],
+    ) -> Result<Option<CommitId>, G::Error> {
+        let mut yielded = verdicts
+            .iter()
+            .filter(|(_, verdict)| matches!(verdict, Verdict::GitStays | Verdict::Reverted));
+        let Some((field, _)) = yielded.next().filter(|_| self.subject.yields_to_commits) else {
+            return Ok(None);
+        };
+        let changes = self.changes_by_others(field)?;
+        Ok(changes.into_iter().next().and_then(|last| last.commit))
     }
 
     /// Returns whether `kubectl apply` gave the field the value of an earlier commit, as a pipeline does.

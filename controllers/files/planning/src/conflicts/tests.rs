@@ -34,12 +34,13 @@ impl Commits<'_> {
             .then(|| Rendering::new(rendered, Some(self.edit), |_, state| state.value().into()))
     }
 
-    pub(crate) fn resolve(&mut self) -> super::Resolution {
+    pub(crate) fn resolve(&mut self, yields_to_commits: bool) -> super::Resolution {
         let (edit, tip) = (self.edit, self.at(self.values.len() - 1).unwrap());
         let subject = Subject {
             edit: Some(edit),
             timing: &edit.timing,
             is_applied_by_hand: true,
+            yields_to_commits,
         };
         let Ok(resolution) = resolve(subject, tip, self);
         resolution
@@ -98,7 +99,7 @@ fn edit(old: &str, new: &str, delay: Delay) -> Edit {
 
 fn verdict(history: &str, edit: &Edit) -> String {
     let values = history.split(' ').collect();
-    let resolution = Commits { values, edit }.resolve();
+    let resolution = Commits { values, edit }.resolve(false);
     let number = |commit: &Option<CommitId>| {
         let number = commit
             .as_ref()
@@ -192,6 +193,36 @@ fn a_fresh_and_a_late_edit_differ_only_where_a_commit_may_be_newer() {
         let found =
             [Delay::Fresh, Delay::Late].map(|delay| verdict(history, &edit(old, new, delay)));
         assert_eq!(found, [fresh, late], "{history:?}, from {old:?} to {new:?}");
+    }
+}
+
+#[test]
+fn with_keep_live_an_edit_yields_to_an_unseen_commit_and_names_it() {
+    for (history, old, new, winner) in [
+        ("1 3", "1", "2", Some(1)),
+        ("1 3 3", "1", "2", Some(1)),
+        ("1 3 4", "1", "2", Some(2)),
+        ("1 -", "1", "2", Some(1)),
+        ("1 3", "?", "2", Some(1)),
+        ("a\nb\n x\nb\n", "a\nb\n", "A\nb\n", Some(1)),
+        // The tip has the value that the edit has replaced, or its new one.
+        ("1 3", "3", "2", None),
+        ("1 3 1", "1", "2", None),
+        ("1 3 1", "?", "2", None),
+        ("1 2", "1", "2", None),
+        // The commit is of another field or line, is ours, or was seen before the edit.
+        ("1 1", "1", "2", None),
+        ("a\nb\n a\nB\n", "a\nb\n", "A\nb\n", None),
+        ("1 3*", "1", "2", None),
+        ("3", "1", "2", None),
+    ] {
+        let (values, edit) = (history.split(' ').collect(), &edit(old, new, Delay::Fresh));
+        let report = Commits { values, edit }.resolve(true).report(edit.id());
+        assert_eq!(
+            report.map(|report| report.yields_to),
+            winner.map(|index| Some(id(index))),
+            "{history:?}, from {old:?} to {new:?}"
+        );
     }
 }
 

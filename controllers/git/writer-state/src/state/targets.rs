@@ -549,6 +549,7 @@ mod tests {
             message: "a sensitive object needs encryption".to_owned(),
             remedy: "set spec.encryption".to_owned(),
             waits: false,
+            yields_to: None,
         };
         let state = targets.get_mut(&key).unwrap();
         state.advance(&collection, CollectionProgress::Published);

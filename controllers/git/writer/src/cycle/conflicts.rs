@@ -5,15 +5,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifests::{Intent, Policy};
+use manifests::plan::{UnseenCommit, UnseenCommits};
+use manifests::{DecidedActions, Intent, Policy};
 use model::capture::Exclusions;
 use model::{Delay, Edit, Files, ResourceId, Timing};
-use planning::conflicts::Verdict;
+use planning::conflicts::{RECENT_COMMITS, Step, Verdict};
+use repository::Attempt;
 use writer_state::applier::SnapshotBase;
 
 use writer_state::state::{Draft, PendingWrite};
 
 use super::CycleError;
+use super::cycle_error::from_store;
 use super::decide::SetAside;
 use super::history::{Changed, Origin};
 use super::order::Cycle;
@@ -115,6 +118,34 @@ impl Cycle<'_> {
         Ok(found)
     }
 
+    /// Returns the recent commits of others since the base of each edit, if a route may have to yield to them.
+    pub(super) fn unseen_commits(
+        &mut self,
+        policy: &Policy,
+        intents: &[Intent],
+    ) -> Result<UnseenCommits, CycleError> {
+        let mut unseen = UnseenCommits::default();
+        if !(policy.yields_to_commits() && policy.takes_all_routes()) {
+            return Ok(unseen);
+        }
+        for edit in DecidedActions::capturing(intents).upserts {
+            let base = edit.timing.base.as_ref();
+            let Some(base) = base.filter(|base| !unseen.0.contains_key(*base)) else {
+                continue;
+            };
+            let steps = self.history().range_since(&edit.timing)?.steps;
+            let mut commits = Vec::new();
+            if !steps.is_empty() {
+                let mut reader = Attempt::new(self.git.opened_store()?, None)
+                    .map_err(|error| from_store(&error))?;
+                let recent = steps.into_iter().take(RECENT_COMMITS);
+                commits.extend(recent.filter_map(|step| with_files(&mut reader, step)));
+            }
+            unseen.0.insert(base.clone(), commits);
+        }
+        Ok(unseen)
+    }
+
     /// Returns the base of a snapshot, with the conflicts that were reported since it was queued.
     pub(super) fn snapshot_base(&self, draft: &Draft) -> Option<SnapshotBase> {
         let (mut base, key) = (draft.base.clone()?, draft.target_key());
@@ -176,6 +207,18 @@ impl Cycle<'_> {
         }
         Ok(false)
     }
+}
+
+/// Returns `None` if the store lacks one side of the step.
+fn with_files(reader: &mut Attempt, step: Step) -> Option<UnseenCommit> {
+    let (parent, id) = step.from.zip(step.to)?;
+    let before = reader.snapshot_of(&parent).ok()?;
+    let after = reader.snapshot_of(&id).ok()?;
+    let changes = after.files.changes_since(&before.files).into_iter();
+    Some(UnseenCommit {
+        id,
+        files: changes.map(|change| change.path).collect(),
+    })
 }
 
 /// Returns the changes that the rule applies to, and gives each edit the delay that its window has by now.

@@ -102,6 +102,7 @@ pub(super) fn folder_refusal(error: &StoreError, folder: &FolderPath) -> Option<
         message: error.to_string(),
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     })
 }
 

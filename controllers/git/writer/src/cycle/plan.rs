@@ -77,6 +77,7 @@ impl Cycle<'_> {
             author,
             ..
         } = task;
+        let unseen_commits = self.unseen_commits(policy, intents)?;
         let git = &mut *self.git;
         let projection = git.projection.as_ref().ok_or_else(no_projection)?;
         let tree = FileTree {
@@ -109,6 +110,7 @@ impl Cycle<'_> {
         };
         let mut policy = policy.clone();
         policy.now = Some(at.wall);
+        policy.unseen_commits = unseen_commits;
         let plan = planner.plan(intents, &policy).map_err(from_plan)?;
         let base = DiffBase {
             tree,

@@ -14,3 +14,4 @@ mod outage;
 pub(crate) mod recorded;
 mod rollback;
 mod two_targets;
+mod yielding;

@@ -197,6 +197,7 @@ pub(crate) fn unknown_readers(reason: &str) -> Refusal {
         message: format!("other environments may read its files, and {reason}"),
         remedy: "the edit waits and is tried again".to_owned(),
         waits: true,
+        yields_to: None,
     }
 }
 
@@ -266,6 +267,7 @@ pub(super) fn of_build(
         message,
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -287,6 +289,7 @@ pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
         remedy: "point spec.path at one of them, and give each of the others a target of its own"
             .to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -355,6 +358,7 @@ pub(crate) fn unrendered(id: &ResourceId, path: &RepoPath, root: &FolderPath) ->
         ),
         remedy: "keep the template inside of that folder, or point spec.path at it".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 

@@ -39,6 +39,7 @@ pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal
         message: format!("{id} is sensitive and no encryption is configured, so it is not written"),
         remedy: "configure encryption for the target, or remove the type from its rules".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -59,6 +60,7 @@ pub(crate) fn not_encrypted(
         message,
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -171,6 +173,7 @@ pub(crate) fn applied_elsewhere(object: &Edit, owner: &ApplierOwner) -> Refusal 
         message: format!("{id} is applied by {owner}, {cause}, so the change is not written"),
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -186,6 +189,7 @@ pub(crate) fn removed_folder(folder: &model::FolderPath) -> Refusal {
         message: format!("the folder {folder} was removed in Git, and is not created again"),
         remedy: "delete the GitTarget, replace it with one for the new path, or commit a file to the folder".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -206,6 +210,7 @@ pub(crate) fn unapplied(id: &ResourceId, path: &model::RepoPath, cause: &str) ->
         remedy: "add its document in Git where an applier reads it, or change the applier"
             .to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -232,6 +237,7 @@ pub(crate) fn supplied(
         ),
         remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -255,6 +261,7 @@ pub(crate) fn revealing_annotations(object: &DesiredObject) -> Refusal {
         ),
         remedy: "remove the annotation, and once that is committed add it again without the value; if the document in Git already has it, remove it there and rotate the value".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -396,6 +403,7 @@ pub(crate) fn shadowed(id: &ResourceId, path: &RepoPath, hidden: &Shadow) -> Ref
         ),
         remedy: "remove the pattern, or place the object at another path".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -428,6 +436,7 @@ pub(crate) fn several_namespaces(
         ),
         remedy: "unset spec.serializeNamespace, or use one target for each namespace".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -474,6 +483,7 @@ pub(crate) fn folder(id: &ResourceId, issues: &[Refusal]) -> Refusal {
         message: format!("the folder is not accepted{cause}"),
         remedy: "resolve the issues of the folder".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 
@@ -555,6 +565,7 @@ fn edit_refusal(id: &ResourceId, at: Location) -> Refusal {
         message: String::new(),
         remedy: String::new(),
         waits: false,
+        yields_to: None,
     }
 }
 

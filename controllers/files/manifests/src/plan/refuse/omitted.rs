@@ -118,5 +118,6 @@ fn omitted(
         message,
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }

@@ -176,6 +176,7 @@ fn a_refusal_under_outdated_settings_requests_a_resync() {
         message: "no encryption is configured".to_owned(),
         remedy: "configure it".to_owned(),
         waits: false,
+        yields_to: None,
     };
     let outcome = CycleOutcome {
         drafts: vec![DraftOutcome {

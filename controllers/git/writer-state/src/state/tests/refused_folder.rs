@@ -29,6 +29,7 @@ pub(super) fn issues() -> Vec<model::Refusal> {
         message: "not YAML".to_owned(),
         remedy: "fix it".to_owned(),
         waits: false,
+        yields_to: None,
     }]
 }
 

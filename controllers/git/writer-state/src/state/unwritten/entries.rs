@@ -80,6 +80,7 @@ pub(super) fn refusal(
         message: message.to_owned(),
         remedy: remedy.to_owned(),
         waits: false,
+        yields_to: None,
     }
 }
 

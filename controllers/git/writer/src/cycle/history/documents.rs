@@ -199,6 +199,7 @@ impl Batch<'_, '_> {
             edit: document.changed.edit,
             timing: document.changed.timing,
             is_applied_by_hand: sharing.is_some_and(|sharing| sharing.has_no_applier),
+            yields_to_commits: self.policy.yields_to_commits(),
         };
         let tip = document.tip.clone();
         conflicts::resolve(

@@ -103,5 +103,6 @@ fn refusal(id: &ResourceId) -> Refusal {
         message: format!("{id} has a change on the parent branch that the pull request's branch lacks"),
         remedy: "merge the parent into the branch; then repeat a deletion, or an edit that the applier has reverted".to_owned(),
         waits: false,
+        yields_to: None,
     }
 }

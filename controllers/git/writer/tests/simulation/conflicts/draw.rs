@@ -41,6 +41,7 @@ pub(super) struct Draw {
     is_on_call: bool,
     /// Whether the applier skips a field, and shares the others with their editors.
     skips: bool,
+    keeps_live: bool,
 }
 
 impl Draw {
@@ -51,6 +52,7 @@ impl Draw {
             has_conflicts,
             is_on_call: false,
             skips: false,
+            keeps_live: false,
         };
         let first = draw.below(FIELDS.len());
         draw.focus = vec![
@@ -75,6 +77,13 @@ impl Draw {
         }
     }
 
+    pub(super) fn keeping_live(seed: u64) -> Self {
+        Self {
+            keeps_live: true,
+            ..Self::new(seed, true)
+        }
+    }
+
     pub(super) fn setup(&mut self) -> Setup {
         let layout = self.pick(&Layout::ALL);
         let has_pipeline = self.has_conflicts && layout != Layout::Helm && self.below(3) == 0;
@@ -95,6 +104,7 @@ impl Draw {
             hidden,
             skipped,
             is_on_call: self.is_on_call,
+            keeps_live: self.keeps_live && !has_pipeline,
         }
     }
 

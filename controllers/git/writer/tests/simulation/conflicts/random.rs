@@ -45,6 +45,11 @@ fn skipped_and_shared_fields_keep_the_rules() {
     check(seeds(60), Draw::skipping);
 }
 
+#[test]
+fn edits_that_yield_to_commits_keep_the_rules() {
+    check(seeds(100), Draw::keeping_live);
+}
+
 /// A fault that no longer occurs must lose its excuse.
 #[test]
 fn each_known_fault_is_listed_and_occurs_in_its_history() {

@@ -45,6 +45,7 @@ impl Run {
     pub(super) fn new(setup: Setup) -> Self {
         let mut recorder = Recorder::default();
         recorder.record.has_pipeline = setup.has_pipeline;
+        recorder.record.keeps_live = setup.keeps_live;
         if let Some((field, _)) = setup.hidden {
             recorder.record.secrets.push(SECRET.to_owned());
             recorder.record.supplied.insert(key(WEB, field));

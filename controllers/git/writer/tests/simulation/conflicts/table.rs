@@ -63,6 +63,8 @@ struct Row {
     /// What happens while the edit waits.
     meanwhile: Vec<Step>,
     fresh: Expected,
+    /// Whether a fresh edit gets the late result with `spec.keepLive`.
+    yields: bool,
     /// `None` if it is the same.
     late: Option<Expected>,
     /// What differs if only a snapshot shows the edit of a document. It writes no field that others have changed since its base.
@@ -88,6 +90,7 @@ fn rows() -> Vec<Row> {
 
     let row = |name, object, edited: &str, pushed: &[&str], fresh, late| Row {
         name, object, fresh, late,
+        yields: false,
         before: Vec::new(),
         edit: vec![edit(object, edited)],
         meanwhile: pushed.iter().map(|text| push(object, text)).collect(),
@@ -95,6 +98,7 @@ fn rows() -> Vec<Row> {
         adds: "mine",
         setup: Setup::default(),
     };
+    let yielding = |row: Row| Row { yields: true, ..row };
     let hiding = |hidden| Setup { hidden: Some(hidden), ..Setup::default() };
     // A snapshot does not show who removed something, and a removal adds no text for the host to refuse.
     let no_removal = &[Way::Snapshot, Way::RefusedCommit];
@@ -161,36 +165,46 @@ fn rows() -> Vec<Row> {
             ..row("a commit before the base", APP, "z=mine", &[], (Some("z=mine"), Overwritten), None)
         },
         Row { unseen: Some((Some("text#g=theirs"), Yielded)), ..row("other lines", APP, "text#a=mine", &["text#g=theirs"], (Some("text#a=mine; text#g=theirs"), Nothing), None) },
-        row("the same line", APP, "text#a=mine", &["text#a=theirs"], (Some("text#a=mine"), Overwritten), Some((Some("text#a=theirs"), Yielded))),
-        row("the same field", APP, "x=mine; z=mine", &["x=theirs"], (Some("x=mine; z=mine"), Overwritten), Some((Some("x=theirs; z=mine"), Yielded))),
-        row("the same image", WEB, "image=web:mine", &["image=web:theirs"], (Some("image=web:mine"), Overwritten), Some((Some("image=web:theirs"), Yielded))),
-        row("the same item", WEB, "env.A=mine", &["env.A=theirs"], (Some("env.A=mine"), Overwritten), Some((Some("env.A=theirs"), Yielded))),
-        row(
+        yielding(row("the same line", APP, "text#a=mine", &["text#a=theirs"], (Some("text#a=mine"), Overwritten), Some((Some("text#a=theirs"), Yielded)))),
+        yielding(row("the same field", APP, "x=mine; z=mine", &["x=theirs"], (Some("x=mine; z=mine"), Overwritten), Some((Some("x=theirs; z=mine"), Yielded)))),
+        yielding(row("the same image", WEB, "image=web:mine", &["image=web:theirs"], (Some("image=web:mine"), Overwritten), Some((Some("image=web:theirs"), Yielded)))),
+        yielding(row("the same item", WEB, "env.A=mine", &["env.A=theirs"], (Some("env.A=mine"), Overwritten), Some((Some("env.A=theirs"), Yielded)))),
+        yielding(row(
             "a list without keys", WEB, "args=--level=mine --mode=one", &["args=--level=one --mode=theirs"],
             (Some("args=--level=mine --mode=one"), Overwritten), Some((Some("args=--level=one --mode=theirs"), Yielded)),
-        ),
-        Row { not_on: no_removal, ..row("a removal", APP, "z", &["z=theirs"], (Some("z"), Overwritten), Some((Some("z=theirs"), Yielded))) },
+        )),
+        Row { not_on: no_removal, yields: true, ..row("a removal", APP, "z", &["z=theirs"], (Some("z"), Overwritten), Some((Some("z=theirs"), Yielded))) },
         Row { not_on: no_removal, edit: vec![Delete("ann", NOTE)], ..row("a deletion", NOTE, "", &[], (None, Nothing), None) },
         Row {
-            not_on: no_removal, edit: vec![Delete("ann", NOTE)],
+            not_on: no_removal, edit: vec![Delete("ann", NOTE)], yields: true,
             ..row("a deletion of a changed document", NOTE, "", &["x=theirs"], (None, Overwritten), Some((Some("x=theirs"), Yielded)))
         },
-        row("a creation on both sides", NEW, "x=mine", &["x=theirs"], (Some("x=mine"), Overwritten), Some((Some("x=theirs"), Yielded))),
-        Row { meanwhile: vec![PushRemoval(NOTE)], ..row("a removed document", NOTE, "x=mine", &[], (Some("x=mine"), NoRefusal), Some((None, Yielded))) },
+        yielding(row("a creation on both sides", NEW, "x=mine", &["x=theirs"], (Some("x=mine"), Overwritten), Some((Some("x=theirs"), Yielded)))),
+        Row { meanwhile: vec![PushRemoval(NOTE)], yields: true, ..row("a removed document", NOTE, "x=mine", &[], (Some("x=mine"), NoRefusal), Some((None, Yielded))) },
     ]
 }
 
 #[test]
 fn results_differ_only_by_whether_the_edit_is_late() {
+    play_table(&WAYS, false);
+}
+
+#[test]
+fn with_keep_live_a_fresh_edit_yields_too_and_its_report_names_the_commit() {
+    play_table(&[Way::Window, Way::LostRace, Way::Outage], true);
+}
+
+fn play_table(ways: &[Way], keeps_live: bool) {
     let only = std::env::var("SIMULATION_CASE").unwrap_or_default();
     let (rows, mut cases) = (rows(), Vec::new());
     for row in &rows {
         for (layout, way) in Layout::ALL
             .into_iter()
-            .flat_map(|layout| WAYS.map(|way| (layout, way)))
+            .flat_map(|layout| ways.iter().map(move |way| (layout, *way)))
         {
             let name = format!("{}/{layout:?}/{way:?}", row.name);
-            if applies(row, layout, way) && name.contains(&only) {
+            let is_possible = applies(row, layout, way) && !(keeps_live && row.setup.has_pipeline);
+            if is_possible && name.contains(&only) {
                 cases.push((name, row, layout, way));
             }
         }
@@ -199,6 +213,7 @@ fn results_differ_only_by_whether_the_edit_is_late() {
     let (count, failed) = play_all(cases.into_iter(), |(name, row, layout, way)| {
         let run = Run::new(Setup {
             layout,
+            keeps_live,
             ..row.setup.clone()
         });
         Played::new(name, run, |run| play(run, row, way))
@@ -257,9 +272,10 @@ fn play(run: &mut Run, row: &Row, way: Way) -> Vec<String> {
     run.drain();
 
     let is_late = !matches!(way, Way::Window | Way::LostRace);
+    let yields = row.yields && run.sim.setup.keeps_live;
     let is_unseen = way == Way::Snapshot && run.sim.setup.layout != Layout::Helm;
     let (git, report) = (row.unseen.filter(|_| is_unseen))
-        .or(row.late.filter(|_| is_late))
+        .or(row.late.filter(|_| is_late || yields))
         .unwrap_or(row.fresh);
     let first = first_objects().remove(row.object).unwrap_or_default();
     let expected = git.map(|text| changed(first, &changes(text)));
@@ -267,8 +283,21 @@ fn play(run: &mut Run, row: &Row, way: Way) -> Vec<String> {
 
     let mut failures = Vec::from_iter((found != expected).then(|| format!("Git has {found:?}")));
     failures.extend(check_report(run, report, way, earlier_reports));
+    failures.extend(check_named_commit(run).filter(|_| yields));
     failures.extend(oracle::check(&run.recorder.record));
     failures
+}
+
+/// The colleague's commit is the last one of others.
+fn check_named_commit(run: &Run) -> Option<String> {
+    let record = &run.recorder.record;
+    let theirs = record.commits.iter().rfind(|commit| !commit.is_ours)?;
+    let name = format!("commit {:.7}", theirs.id);
+    let is_named = record
+        .reports
+        .iter()
+        .any(|report| report.text.contains(&name));
+    (!is_named).then(|| format!("no report names {name}"))
 }
 
 fn check_report(run: &Run, expected: Report, way: Way, earlier_reports: usize) -> Option<String> {

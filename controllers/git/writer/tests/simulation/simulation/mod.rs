@@ -38,6 +38,8 @@ pub(crate) struct Setup {
     pub(crate) skipped: Option<&'static str>,
     /// Whether the target has `capture: Edits`, and a mutating webhook stamps the writes of users.
     pub(crate) is_on_call: bool,
+    /// Whether its edits yield to commits as with `spec.keepLive`. No webhook protects them.
+    pub(crate) keeps_live: bool,
 }
 
 pub(crate) struct Operation {
@@ -157,6 +159,7 @@ impl Simulation {
             news: Vec::new(),
             sharing: model::Sharing {
                 has_no_applier: setup.has_pipeline,
+                keeps_live: setup.keeps_live,
                 ..model::Sharing::default()
             },
             author: Author::Operator,

@@ -250,6 +250,7 @@ fn play(applier: Applier) -> Result<()> {
         an_edit_every_second_delays_no_release,
         rollbacks::a_revert_wins_before_with_and_after_the_fetch,
         rollbacks::a_colleagues_commit_of_the_same_field_wins,
+        rollbacks::it_also_wins_before_it_is_deployed,
     ];
     let played = scenarios
         .iter()

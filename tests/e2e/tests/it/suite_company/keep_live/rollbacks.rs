@@ -83,6 +83,30 @@ pub(super) fn a_colleagues_commit_of_the_same_field_wins(site: &Site) -> Result<
     site.company.assert_unwritten("replicas: 0")
 }
 
+/// Leaves `plain` with the count that the previous scenario has given it.
+pub(super) fn it_also_wins_before_it_is_deployed(site: &Site) -> Result<()> {
+    let plain = named("plain");
+    let release = |count: u32| {
+        site.company.push(&format!(
+            "sed -i 's/replicas: .*/replicas: {count}/' apps/plain/production/web.yaml"
+        ))
+    };
+    site.scale(plain, 11)?;
+    site.wait_to_tell(plain, "kept live until")?;
+    release(12)?;
+    let commit = format!("commit {:.7}", site.tip()?);
+
+    site.close_windows(&[plain])?;
+    site.wait_to_tell(plain, &commit)?;
+    site.company.assert_unwritten("replicas: 11")?;
+    site.poll()?;
+    site.wait_for_replicas(&[plain], 12)?;
+
+    release(2)?;
+    site.poll()?;
+    site.wait_for_replicas(&[plain], 2)
+}
+
 pub(super) fn a_release_that_is_invalid_with_a_fix_ends_its_protection(site: &Site) -> Result<()> {
     let (outage, file) = (named("outage"), "apps/outage/production/web.yaml");
     site.configure("10m", "10m")?;
