@@ -48,7 +48,14 @@ mod tests {
 
     #[test]
     fn only_an_exclusion_of_system_namespaces_is_no_difference() {
-        let planned = plan("/path", &BTreeSet::new(), &BTreeMap::new(), false).webhooks;
+        let planned = plan(
+            "/path",
+            &BTreeSet::new(),
+            &BTreeMap::new(),
+            false,
+            Vec::new(),
+        )
+        .webhooks;
         for (key, operator, name, is_tolerated) in [
             (
                 "kubernetes.io/metadata.name",

@@ -1,13 +1,14 @@
 //! Keeps the admission webhooks in line with what is watched, and checks that their reviews arrive.
 //!
-//! [`plan`] decides the validating entries and [`mutating`] the one for `spec.keepLive`. [`origins`] reads what they need to
-//! know about types, and [`probe`] is the check.
+//! [`plan`] and [`unwatched`] decide the validating entries, and [`mutating`] the one for `spec.keepLive`. [`origins`] reads
+//! what they need to know about types, and [`probe`] is the check.
 
 mod exclusions;
 mod mutating;
 mod origins;
 mod plan;
 mod probe;
+mod unwatched;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
@@ -58,6 +59,10 @@ pub struct WebhookKeeper {
     pub path: String,
     pub source: AdmissionSource,
     pub protection: Protection,
+    /// The route that receives the writes of deployed objects which nobody watches.
+    pub unwatched_path: String,
+    /// The namespaces whose editors are warned of such writes.
+    pub edit_scopes: watch::Receiver<BTreeSet<Scope>>,
     /// Returns a KubeProvider to probe with.
     pub provider: Box<dyn Fn() -> Option<KubeProviderKey> + Send + Sync>,
 }
@@ -110,6 +115,7 @@ impl WebhookKeeper {
         let mut watched = self.source.watched();
         watched.mark_changed();
         let mut needs_protection = self.protection.is_needed.clone();
+        let mut edit_scopes = self.edit_scopes.clone();
         let (mut state, started) = (State::default(), Instant::now());
         // The watches come first, so that a restart does not empty the configuration.
         let mut due = started + LINGER;
@@ -122,6 +128,7 @@ impl WebhookKeeper {
                 }
                 Ok(()) = watched.changed() => state.follow(&watched.borrow_and_update()),
                 Ok(()) = needs_protection.changed() => if state.probed_at.is_some() { DEBOUNCE } else { LINGER },
+                Ok(()) = edit_scopes.changed() => state.delay_for(&edit_scopes.borrow_and_update()),
                 Some(_) = edits.next(), if state.coverage.status != WebhookStatus::Pending => RETRY,
                 Some(name) = definitions.next() => {
                     let (resource, group) = name.split_once('.').unwrap_or_default();
@@ -229,7 +236,9 @@ impl WebhookKeeper {
         excluded: &mut BTreeSet<String>,
     ) -> Result<(Plan, bool), RegistrationError> {
         origins::refresh(&self.client, wanted, origins).await?;
-        let plan = plan::plan(&self.path, wanted, origins, protects);
+        let unwatched =
+            unwatched::entries(&self.unwatched_path, &self.edit_scopes.borrow(), wanted);
+        let plan = plan::plan(&self.path, wanted, origins, protects, unwatched);
         let api = Api::<ValidatingWebhookConfiguration>::all(self.client.clone());
         let mut stored = api
             .get_opt(&self.name)
@@ -290,6 +299,14 @@ fn parameters() -> PostParams {
 }
 
 impl State {
+    /// Returns how soon other scopes need a write. A process that starts or stops must not empty the configuration.
+    fn delay_for(&self, scopes: &BTreeSet<Scope>) -> Duration {
+        match self.probed_at.is_some() && !scopes.is_empty() {
+            true => DEBOUNCE,
+            false => LINGER,
+        }
+    }
+
     /// Takes over what is watched now, and returns how soon that needs a write.
     fn follow(&mut self, watched: &BTreeMap<Watched, usize>) -> Duration {
         let before = self.wanted.len();

@@ -1,7 +1,7 @@
 //! The entries of the webhook configuration for what is watched. Pure.
 //!
-//! No entry names an API version or has a `namespaceSelector`: either can fail a write despite `Ignore`. None filters
-//! by user, because a controller's attempt is what contradicts a person's rejected one.
+//! No entry names an API version or has a `namespaceSelector`: either can fail a write despite `Ignore`. None of this
+//! file filters by user, because a controller's attempt is what contradicts a person's rejected one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
@@ -32,7 +32,7 @@ const UNCOVERED_TYPES: [&str; 8] = [
     "nodes",
     "persistentvolumes",
 ];
-const SCALABLE_TYPES: [&str; 4] = [
+pub(super) const SCALABLE_TYPES: [&str; 4] = [
     "deployments.apps",
     "replicasets.apps",
     "replicationcontrollers",
@@ -56,12 +56,13 @@ pub(super) struct Plan {
     pub(super) probe_prefix: String,
 }
 
-/// Plans the entries that post to `path` of the API server.
+/// Plans the entries that post to `path` of the API server. The probe covers `other_entries` too.
 pub(super) fn plan(
     path: &str,
     watched: &BTreeSet<Watched>,
     origins: &BTreeMap<TypeId, Origin>,
     reviews_runs: bool,
+    other_entries: Vec<ValidatingWebhook>,
 ) -> Plan {
     let rules: BTreeMap<Watched, Rule> = (watched.iter())
         .filter_map(|one| Some((one.clone(), rule_for(one, origins.get(&one.type_id)?)?)))
@@ -134,6 +135,7 @@ pub(super) fn plan(
     if reviews_runs {
         webhooks.extend(run_entries(path));
     }
+    webhooks.extend(other_entries);
     let revision =
         BuildHasherDefault::<DefaultHasher>::default().hash_one(json!(webhooks).to_string());
     let probe_prefix = format!("gitops-reverser-probe-{revision:016x}-");
@@ -193,12 +195,12 @@ fn rule_for(watched: &Watched, origin: &Origin) -> Option<Rule> {
     Some(Rule { replicas_path })
 }
 
-fn is_among(names: &[&str], type_id: &TypeId) -> bool {
+pub(super) fn is_among(names: &[&str], type_id: &TypeId) -> bool {
     names.contains(&type_id.to_string().as_str())
 }
 
 /// Returns disjoint expressions that together match the changes in these scopes.
-fn conditions(scopes: &BTreeSet<&Scope>) -> Vec<String> {
+pub(super) fn conditions(scopes: &BTreeSet<&Scope>) -> Vec<String> {
     let mut names = Vec::new();
     for scope in scopes {
         match scope {
@@ -238,7 +240,7 @@ pub(super) fn operations(
 }
 
 /// Spells out the API server's defaults, so that a stored entry equals its plan.
-fn entry(
+pub(super) fn entry(
     path: &str,
     name: &str,
     rules: Vec<RuleWithOperations>,
@@ -296,7 +298,7 @@ mod tests {
                 .map(|one| (one.type_id.clone(), Origin::BuiltIn)),
         );
         origins.insert(TypeId::new("", "metrics"), Origin::Aggregated);
-        plan("/path", &watched, &origins, false)
+        plan("/path", &watched, &origins, false, Vec::new())
     }
 
     #[test]

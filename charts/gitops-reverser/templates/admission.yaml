@@ -37,8 +37,9 @@ spec:
         variables.webhooks.all(w, has(w.clientConfig.service) && !has(w.clientConfig.caBundle)
         && w.clientConfig.service.namespace == 'default' && w.clientConfig.service.name == 'kubernetes'
         && w.clientConfig.service.port == 443 && has(w.clientConfig.service.path)
-        && w.clientConfig.service.path == '/apis/views.configbutler.ai/v1alpha1/admissionreviews')
-      message: clientConfig must name the admissionreviews route of the Service default/kubernetes, without a caBundle
+        && w.clientConfig.service.path in ['/apis/views.configbutler.ai/v1alpha1/admissionreviews',
+        '/apis/views.configbutler.ai/v1alpha1/unwatchededits'])
+      message: clientConfig must name the admissionreviews or unwatchededits route of the Service default/kubernetes, without a caBundle
     - expression: variables.webhooks.all(w, w.failurePolicy == 'Ignore')
       message: failurePolicy must be Ignore
     - expression: variables.webhooks.all(w, w.timeoutSeconds == 1)

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use crate::applier::ApplierKind;
 use crate::resource::ResourceId;
@@ -11,6 +11,14 @@ use crate::resource::ResourceId;
 pub(crate) const TRACKING_ID: &str = "argocd.argoproj.io/tracking-id";
 /// The labels by which Argo CD tracks objects: that of its Helm chart, and its default.
 const TRACKING_LABELS: [&str; 2] = ["argocd.argoproj.io/instance", "app.kubernetes.io/instance"];
+const ARGO_CD_MANAGERS: [&str; 2] = ["argocd-controller", "argocd-application-controller"];
+/// The labels that only an applier sets.
+const OWN_LABELS: [&str; 4] = [
+    "kustomize.toolkit.fluxcd.io/name",
+    "helm.toolkit.fluxcd.io/name",
+    "resourceset.fluxcd.controlplane.io/name",
+    TRACKING_LABELS[0],
+];
 
 /// The applier that manages an object, according to its labels or annotations.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -64,10 +72,8 @@ impl ApplierOwner {
             // Charts set the default label too. Argo CD replaces it, except on a CRD.
             let is_set_by_argocd = |entry: &Value| {
                 let manager = entry["manager"].as_str();
-                matches!(
-                    manager,
-                    Some("argocd-controller" | "argocd-application-controller")
-                ) && !entry["fieldsV1"]["f:metadata"]["f:labels"][format!("f:{key}")].is_null()
+                manager.is_some_and(|name| ARGO_CD_MANAGERS.contains(&name))
+                    && !entry["fieldsV1"]["f:metadata"]["f:labels"][format!("f:{key}")].is_null()
             };
             let mut entries = metadata.get("managedFields")?.as_array()?.iter();
             let is_mark = kind != "CustomResourceDefinition" && entries.any(is_set_by_argocd);
@@ -88,6 +94,26 @@ impl ApplierOwner {
         is_own.then(|| Self::ArgoCd {
             instance: instance.to_owned(),
         })
+    }
+
+    /// Returns a webhook's match condition for the stored objects in which [`Self::of`] or [`resource_set_of`] may find
+    /// a mark.
+    pub fn mark_condition() -> String {
+        let metadata = "oldObject.metadata";
+        let has_key = |map: &str, keys: &[&str]| {
+            let keys = json!(keys);
+            format!("(has({metadata}.{map}) && {keys}.exists(key, key in {metadata}.{map}))")
+        };
+        let is_written_by_argo_cd = format!(
+            "has({metadata}.managedFields) && {metadata}.managedFields.exists(entry, has(entry.manager) && entry.manager in {})",
+            json!(ARGO_CD_MANAGERS)
+        );
+        format!(
+            "{} || {} || ({} && {is_written_by_argo_cd})",
+            has_key("labels", &OWN_LABELS),
+            has_key("annotations", &[TRACKING_ID]),
+            has_key("labels", &TRACKING_LABELS[1..]),
+        )
     }
 
     /// Returns the tool, if the mark names an applier that may apply a folder.
@@ -115,8 +141,6 @@ impl fmt::Display for ApplierOwner {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
     use crate::{Namespace, ObjectName, TypeId};
 

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use manifests::Encryption;
-use model::TargetKey;
+use model::{Scope, TargetKey};
 use source::{Connection, TypeCatalogView};
 use status_store::{Reader, SourceView};
 use tokio::sync::watch;
 use writer::TargetConfig;
+use writer::coverage::Coverage;
 use writer::cycle::{Catalogs, Inspection};
 
 /// The targets whose branch writer and source both run. Cloning is cheap, and clones share their content.
@@ -17,6 +18,7 @@ use writer::cycle::{Catalogs, Inspection};
 pub struct Mirrors {
     running: Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>,
     existing: watch::Sender<BTreeSet<TargetKey>>,
+    edit_scopes: watch::Sender<BTreeSet<Scope>>,
 }
 
 /// One running target of any kind, between its source and its branch.
@@ -46,6 +48,14 @@ pub struct Mirror {
     pub(crate) stamp: [u64; 3],
 }
 
+impl Mirror {
+    /// Returns what its rules select, if it commits the edits of the operator's own cluster.
+    pub fn local_edits(&self) -> Option<&Coverage> {
+        let coverage = self.config.coordination.as_ref()?.coverage.as_ref();
+        coverage.filter(|_| self.connection.is_own_cluster() && !self.config.suspended)
+    }
+}
+
 impl Mirrors {
     /// Returns the targets as they are now.
     pub fn now(&self) -> Arc<BTreeMap<TargetKey, Arc<Mirror>>> {
@@ -55,6 +65,11 @@ impl Mirrors {
     /// Returns every GitTarget, also those without a mirror.
     pub fn targets(&self) -> Vec<TargetKey> {
         self.existing.borrow().iter().cloned().collect()
+    }
+
+    /// Follows the namespaces of the operator's own cluster in which edits are committed.
+    pub fn edit_scopes(&self) -> watch::Receiver<BTreeSet<Scope>> {
+        self.edit_scopes.subscribe()
     }
 
     pub(crate) fn add_target(&self, target: &TargetKey) {
@@ -67,6 +82,14 @@ impl Mirrors {
     }
 
     pub(crate) fn set(&self, mirrors: BTreeMap<TargetKey, Arc<Mirror>>) {
+        let coverages = mirrors.values().filter_map(|mirror| mirror.local_edits());
+        let items = coverages.flat_map(|coverage| &coverage.items);
+        let mut scopes = BTreeSet::from_iter(items.map(|item| item.scope.clone()));
+        scopes.remove(&Scope::Cluster);
+
         self.running.store(Arc::new(mirrors));
+        if *self.edit_scopes.borrow() != scopes {
+            self.edit_scopes.send_replace(scopes);
+        }
     }
 }

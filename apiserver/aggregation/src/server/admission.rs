@@ -10,6 +10,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::request::Parts as Head;
 use http::{HeaderValue, Method, Response};
@@ -40,11 +41,12 @@ const LEADER_TIMEOUT: Duration = Duration::from_millis(600);
 const COPY_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The response to a review.
-#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     Allow,
     /// Allows the request, with this warning for the user.
     Warn(String),
+    /// The same, if this finds a warning. The user's write waits for it, so it needs a short deadline of its own.
+    WarnLater(BoxFuture<'static, Option<String>>),
     /// Allows the request, changed by this JSON patch.
     Patch(Vec<u8>),
 }
@@ -259,9 +261,14 @@ impl ReviewRoute {
                 .0
         };
         let (uid, answer) = received.map_err(Status::bad_request)?;
+        let allow = |warning: Option<String>| match warning {
+            None => json!({"uid": uid, "allowed": true}),
+            Some(warning) => json!({"uid": uid, "allowed": true, "warnings": [warning]}),
+        };
         let response = match answer {
-            Answer::Allow => json!({"uid": uid, "allowed": true}),
-            Answer::Warn(warning) => json!({"uid": uid, "allowed": true, "warnings": [warning]}),
+            Answer::Allow => allow(None),
+            Answer::Warn(warning) => allow(Some(warning)),
+            Answer::WarnLater(warning) => allow(warning.await),
             Answer::Patch(patch) => {
                 json!({"uid": uid, "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch)})
             }

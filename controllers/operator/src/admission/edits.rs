@@ -4,16 +4,14 @@ use std::sync::Arc;
 
 use applier::keep_live::{Proposal, Review};
 use attribution::admission::{Coverage, WebhookStatus, Write};
-use model::capture::{FolderKind, Origin};
+use model::capture::FolderKind;
 use model::keep_live::{EditedField, is_protectable};
-use model::{
-    ApplierOwner, Author, FieldPath, LiveObject, Namespace, ObjectName, ResourceId, ServedType,
-};
+use model::{ApplierOwner, FieldPath, LiveObject, Namespace, ObjectName, ResourceId, ServedType};
 use serde_json::{Map, Value};
 use supervisor::Mirror;
 
 use super::warning::adds_credential;
-use super::{Reviewer, watched_as};
+use super::{Reviewer, is_by_editor, watched_as};
 
 /// The old and the new object of an update.
 type States<'a> = [&'a Map<String, Value>; 2];
@@ -54,11 +52,7 @@ impl Reviewer {
 
     fn edit_for(&self, mirror: &Mirror, write: &Write) -> Option<Review> {
         let config = &mirror.config;
-        let manager = Some(write.manager.as_str()).filter(|it| !it.is_empty());
-        let writer = config
-            .capture
-            .writer(&Author::Actor(write.user.clone()), manager);
-        if writer != Origin::Editor || config.suspended || write.sub_resource == "status" {
+        if !is_by_editor(mirror, write) || config.suspended || write.sub_resource == "status" {
             return None;
         }
 

@@ -1,10 +1,12 @@
-//! Answers admission reviews from published state alone. No request is denied.
+//! Answers admission reviews from published state; only a [`scale`] causes a read. No request is denied.
 //!
-//! The validating webhook records authors, [`edits`] and runs, and may add a [`warning`]. The mutating one gets the
-//! [`updates`] of appliers.
+//! The validating webhook records authors, [`edits`] and runs, and may add a [`warning`]. For [`unwatched`] objects it
+//! only warns. The mutating one gets the [`updates`] of appliers.
 
 mod edits;
 mod rollback;
+mod scale;
+mod unwatched;
 mod updates;
 mod warning;
 
@@ -12,9 +14,11 @@ use aggregation::server::{Answer, ReviewSink};
 use applier::keep_live::{KeepLive, Run};
 use attribution::AdmissionSource;
 use attribution::admission::Write;
-use model::{Namespace, ServedType};
+use model::capture::Origin;
+use model::{Author, Namespace, ServedType};
 use supervisor::{Mirror, Mirrors};
 
+pub(crate) use self::unwatched::UnwatchedSink;
 pub(crate) use self::updates::UpdateSink;
 
 /// Takes the reviews of the validating webhook.
@@ -55,8 +59,11 @@ impl Reviewer {
         }
         let promise = self.record_edit(&write);
         let promise = self.warn_of_rollback(&write).or(promise);
+        if write.sub_resource == "scale" {
+            return scale::answer(&self.mirrors, write, warning::warning, promise);
+        }
         let for_helm = warning::for_helm(&self.mirrors, &write);
-        let warning = warning::warning(&self.mirrors, write)
+        let warning = warning::warning(&self.mirrors, &write)
             .or(for_helm)
             .or(promise);
         warning.map_or(Answer::Allow, Answer::Warn)
@@ -69,6 +76,21 @@ fn started_run(write: &Write) -> Option<Run> {
     }
     let (old, new) = (write.old_object.clone()?, write.object.clone()?);
     Run::started_by(&write.type_id, &old.into(), &new.into())
+}
+
+fn is_by_editor(mirror: &Mirror, write: &Write) -> bool {
+    let manager = Some(write.manager.as_str()).filter(|name| !name.is_empty());
+    let author = Author::Actor(write.user.clone());
+    mirror.config.capture.writer(&author, manager) == Origin::Editor
+}
+
+/// Returns a type as a target's cluster serves it, whether or not it is watched.
+fn served_type(mirror: &Mirror, write: &Write) -> Option<ServedType> {
+    let catalog = mirror.types.now();
+    let mut types = catalog.types.iter();
+    types
+        .find(|served| served.type_id == write.type_id)
+        .cloned()
 }
 
 /// Returns the type under which a target watches the written object. A Scale has no labels, so any selector may match.

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use attribution::admission::Write;
 use manifests::text_check::passwords;
-use model::capture::{FolderKind, HelmValues, NoDocumentReason, Origin};
-use model::{ApplierOwner, ApplierRole, Author, Capture, DesiredObject, LiveObject, ResourceId};
+use model::capture::{FolderKind, HelmValues, NoDocumentReason};
+use model::{ApplierOwner, ApplierRole, Capture, DesiredObject, LiveObject, ResourceId};
 use serde_json::Value;
 use supervisor::{Mirror, Mirrors};
 
-use super::watched_as;
+use super::{is_by_editor, watched_as};
 
-const WILL_BE_RESTORED: &str = "GitOps Reverser will not commit this deletion, so Flux or Argo CD will restore the object; to delete it for good, remove it in Git";
+pub(super) const WILL_BE_RESTORED: &str = "GitOps Reverser will not commit this deletion, so Flux or Argo CD will restore the object; to delete it for good, remove it in Git";
 
 const LOOKS_LIKE_A_CREDENTIAL: &str = "GitOps Reverser will not commit a value that looks like a credential; put it into a Secret, and refer to that";
 
@@ -53,31 +53,30 @@ fn only_reorders(old: &DesiredObject, new: &DesiredObject) -> bool {
 
 /// Returns a warning if the object is paused or gets a credential, or if a target with `capture: Edits` watches it and no target takes it
 /// or writes its deletion.
-pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
+pub(super) fn warning(mirrors: &Mirrors, write: &Write) -> Option<String> {
     let written = write.object.as_ref().or(write.old_object.as_ref());
     let has_label = model::pause::has_label(written.filter(|_| write.sub_resource.is_empty())?);
-    let (all, author) = (mirrors.now(), Author::Actor(write.user.clone()));
-    let manager = Some(write.manager.as_str()).filter(|it| !it.is_empty());
-    let is_paused = has_label && manager != Some(model::pause::FIELD_MANAGER);
+    let all = mirrors.now();
+    let is_paused = has_label && write.manager != model::pause::FIELD_MANAGER;
     let warns = |mirror: &Mirror| {
         let config = &mirror.config;
         (config.capture.edits_only || (is_paused && config.coordination.is_some()))
             && !config.suspended
-            && config.capture.writer(&author, manager) == Origin::Editor
+            && is_by_editor(mirror, write)
     };
     if !all.values().any(|it| warns(it)) {
         return None;
     }
     let (mut watchers, mut served): (Vec<_>, Vec<_>) = all
         .values()
-        .filter_map(|it| Some((&**it, watched_as(it, &write)?)))
+        .filter_map(|it| Some((&**it, watched_as(it, write)?)))
         .unzip();
     let is_deletion = write.object.is_none();
     let served = Arc::new(served.pop()?);
-    let [old, new] = [write.old_object, write.object].map(|value| {
+    let [old, new] = [&write.old_object, &write.object].map(|value| {
         let live = LiveObject {
             served: Arc::clone(&served),
-            value: value?,
+            value: value.clone()?,
         };
         Capture::default().sanitize(&live, FolderKind::Owned).ok()
     });
@@ -89,7 +88,9 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
     watchers.retain(|it| {
         let applications = it.config.applications();
         !it.config.capture.exclude.excludes_object(object.id())
-            && applications.is_none_or(|all| all.concerns(object.id(), object.applier()))
+            // An applier reverts the edit also where the target has no application.
+            && (is_deployed(object)
+                || applications.is_none_or(|all| all.concerns(object.id(), object.applier())))
     });
     if !watchers.iter().any(|it| warns(it)) {
         return None;
@@ -133,6 +134,12 @@ pub(super) fn warning(mirrors: &Mirrors, write: Write) -> Option<String> {
     Some(format!(
         "GitOps Reverser will not commit this change: {cause}"
     ))
+}
+
+/// Returns whether Flux or Argo CD has marked an object as its own.
+pub(super) fn is_deployed(object: &DesiredObject) -> bool {
+    let is_mark = |applier: &ApplierOwner| !matches!(applier, ApplierOwner::Manager { .. });
+    object.applier().is_some_and(is_mark) || object.resource_set().is_some()
 }
 
 /// Returns whether a target's prune mode keeps the document of an object that is deleted now.

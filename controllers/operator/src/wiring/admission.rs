@@ -10,12 +10,14 @@ use model::Namespace;
 use reconcilers::Reconcilers;
 use supervisor::Mirrors;
 
-use crate::admission::{Reviewer, UpdateSink};
+use crate::admission::{Reviewer, UnwatchedSink, UpdateSink};
 use crate::settings::Settings;
 
 /// The routes of the validating and the mutating webhook.
 const REVIEWS: &str = "admissionreviews";
 const UPDATES: &str = "applierupdates";
+/// The route of the validating entries that only warn.
+const UNWATCHED: &str = "unwatchededits";
 
 fn path(route: &str) -> String {
     format!("/apis/{}/{}/{route}", views::GROUP, views::VERSION)
@@ -38,6 +40,10 @@ pub(super) fn serve(
     let Some(source) = source else {
         return server;
     };
+    let unwatched = UnwatchedSink {
+        source: source.clone(),
+        mirrors: mirrors.clone(),
+    };
     let reviewer = Reviewer {
         source,
         mirrors,
@@ -47,6 +53,7 @@ pub(super) fn serve(
     };
     server
         .with_reviews(path(REVIEWS), Arc::new(reviewer))
+        .with_reviews(path(UNWATCHED), Arc::new(unwatched))
         .with_reviews(path(UPDATES), Arc::new(UpdateSink(keep_live)))
 }
 
@@ -55,6 +62,7 @@ pub(super) fn keeper(
     settings: &Settings,
     client: kube::Client,
     reconcilers: &Reconcilers,
+    mirrors: &Mirrors,
 ) -> Option<WebhookKeeper> {
     let keep_live = reconcilers.keep_live().clone();
     Some(WebhookKeeper {
@@ -68,6 +76,8 @@ pub(super) fn keeper(
             is_needed: keep_live.needs_webhook(),
             objects: Box::new(move || keep_live.protected()),
         },
+        unwatched_path: path(UNWATCHED),
+        edit_scopes: mirrors.edit_scopes(),
         provider: Box::new(reconcilers.in_cluster_provider()),
     })
 }

@@ -111,7 +111,7 @@ impl Control {
             announced,
             &mut metrics.registrar,
         )?;
-        let webhook = admission::keeper(settings, client, &reconcilers);
+        let webhook = admission::keeper(settings, client, &reconcilers, mirrors);
         let mut control = Self {
             loaded: reconcilers.loaded(),
             keep_live: reconcilers.keep_live().clone(),

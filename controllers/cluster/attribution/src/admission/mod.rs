@@ -95,6 +95,15 @@ impl AdmissionSource {
         Ok((review.uid, review.write))
     }
 
+    /// Like [`Self::receive`], and keeps nothing of the review.
+    ///
+    /// # Errors
+    /// Fails for a malformed body.
+    pub fn inspect(&self, body: &[u8]) -> Result<(String, Option<Write>), MalformedReview> {
+        let review = review::read(body, &self.0.digester, &self.0.mapping)?;
+        Ok((review.uid, review.write))
+    }
+
     /// Counts a review that was not recorded. One that the API server sent pauses attribution, once that has begun.
     pub fn refused(&self, outcome: &str, is_from_api_server: bool) {
         self.0.metrics.reviews.with([outcome]).inc();

@@ -1,7 +1,7 @@
 //! One target for every application: `init --apply`, `spec.appliers` and `status`.
 //!
 //! `company` is a repository, a cluster and the operator. `flux` and `argocd` use the examples with real controllers, and
-//! `recorded` has many appliers that no controller runs. `editor`, `later_init`, `left_out`, `no_folder`, `outage` and `two_targets` use a few of those.
+//! `recorded` has many appliers that no controller runs. The other modules use a few of those.
 
 mod argocd;
 pub(crate) mod company;
@@ -14,4 +14,5 @@ mod outage;
 pub(crate) mod recorded;
 mod rollback;
 mod two_targets;
+mod warnings;
 mod yielding;

@@ -138,6 +138,8 @@ fn the_guard_pins_the_address_failure_policy_and_timeout_of_our_configuration_on
         let refusal = format!("{error:#}");
         assert!(refusal.contains("denied request"), "{change}: {refusal}");
     }
+    let unwatched = json!({"path": "/apis/views.configbutler.ai/v1alpha1/unwatchededits"});
+    register(&cluster, &overlay(entry(), &service(unwatched))).unwrap();
     register(&cluster, &entry()).unwrap();
     let other = json!({
         "apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration",
