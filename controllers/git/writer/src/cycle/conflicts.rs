@@ -8,12 +8,12 @@ use std::sync::Arc;
 use manifests::plan::{UnseenCommit, UnseenCommits};
 use manifests::{DecidedActions, Intent, Policy};
 use model::capture::Exclusions;
-use model::{Delay, Edit, Files, ResourceId, Timing};
+use model::{CommitId, Delay, Edit, Files, Refusal, RefusalCode, ResourceId, Timing};
 use planning::conflicts::{RECENT_COMMITS, Step, Verdict};
 use repository::Attempt;
 use writer_state::applier::SnapshotBase;
 
-use writer_state::state::{Draft, PendingWrite};
+use writer_state::state::{Draft, PendingWrite, kept_document};
 
 use super::CycleError;
 use super::cycle_error::from_store;
@@ -95,7 +95,7 @@ impl Cycle<'_> {
             if let Some(report) = resolution.report(id) {
                 match edit {
                     Some(_) => drop(found.omitted.insert(id.clone(), report)),
-                    None => drop(found.stopped_removals.insert(id.clone())),
+                    None => drop(found.stopped_removals.insert(id.clone(), report.yields_to)),
                 }
             }
             if resolution.skips_fields() {
@@ -116,6 +116,28 @@ impl Cycle<'_> {
         }
         planning::leave_out(intents, &yielding.into_keys().collect());
         Ok(found)
+    }
+
+    /// Returns the reports about the deletions that a commit of somebody else has stopped.
+    pub(super) fn kept_documents(
+        &mut self,
+        policy: &Policy,
+        stopped: &BTreeMap<ResourceId, Option<CommitId>>,
+    ) -> BTreeMap<ResourceId, Refusal> {
+        let report = |id: ResourceId| {
+            let commit = stopped.get(&id).cloned().flatten();
+            let cause = match &commit {
+                Some(commit) => format!("commit {:.7} has changed the document", commit.as_str()),
+                None => "somebody else may have changed the document after the deletion".to_owned(),
+            };
+            let report = Refusal {
+                yields_to: commit,
+                ..kept_document(RefusalCode::DocumentChanged, &id, &cause)
+            };
+            (id, report)
+        };
+        let removable = self.removable(policy, &stopped.keys().cloned().collect());
+        removable.into_iter().map(report).collect()
     }
 
     /// Returns the recent commits of others since the base of each edit, if a route may have to yield to them.

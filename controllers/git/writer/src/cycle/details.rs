@@ -1,17 +1,15 @@
 //! Reduces a plan to what the state machine reports about single objects.
 
-use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;
 
 use manifests::plan::RetainedReason;
 use manifests::{Decision, Outcome};
-use model::{RefusalCode, ResourceId};
 use planning::HelmReport;
 use status_store::Cause;
 use writer_state::cycle::Details;
 
-use crate::state::{Draft, WriteSource, kept_document};
+use crate::state::{Draft, WriteSource};
 
 /// The step record contains the digests, and a short secret could be guessed from one without a key.
 static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
@@ -141,17 +139,4 @@ fn has_secret(secrets: &manifests::text_check::TextCheck, change: &model::Change
             .chain(fields.iter().map(ToString::to_string));
         texts.any(|text| secrets.is_secret_in(&text))
     }
-}
-
-/// Returns the reports about the deletions that a commit of somebody else has stopped.
-pub(super) fn kept_documents(
-    kept: &BTreeSet<ResourceId>,
-) -> impl Iterator<Item = (ResourceId, model::Refusal)> {
-    let cause = "somebody else may have changed the document after the deletion";
-    kept.iter().map(move |id| {
-        (
-            id.clone(),
-            kept_document(RefusalCode::DocumentChanged, id, cause),
-        )
-    })
 }

@@ -151,8 +151,7 @@ impl Cycle<'_> {
             outcome.folder.issues().to_vec()
         };
         if outcome.folder.is_accepted() {
-            let stopped = self.removable(&policy, &conflicts.stopped_removals);
-            let kept = super::details::kept_documents(&stopped);
+            let kept = self.kept_documents(&policy, &conflicts.stopped_removals);
             for (_, mut report) in conflicts.omitted.clone().into_iter().chain(kept) {
                 outcome.differences.secrets.mask_refusal(&mut report);
                 refusals.push(report);

@@ -23,8 +23,8 @@ pub(in crate::cycle) struct SetAside {
     pub(in crate::cycle) handed_over: Vec<(TargetKey, ResourceId)>,
     /// The fields whose values did not come from Git.
     pub(in crate::cycle) hidden_fields: Vec<Leftover>,
-    /// The deletions that a commit of somebody else has stopped.
-    pub(in crate::cycle) stopped_removals: BTreeSet<ResourceId>,
+    /// The deletions that a commit of somebody else has stopped, each with that commit if its report names it.
+    pub(in crate::cycle) stopped_removals: BTreeMap<ResourceId, Option<CommitId>>,
     /// The removals that exceed `spec.prune.limit`.
     pub(in crate::cycle) withheld_removals: BTreeSet<ResourceId>,
     /// How many documents the folder has. Counted only if the plan removes one.

@@ -11,7 +11,7 @@ use super::select::Selection;
 use super::{SetAside, Subject};
 use crate::cycle::Verdict;
 use crate::cycle::compared::leave_to_comparison;
-use crate::cycle::details::{add_values, details, kept_documents};
+use crate::cycle::details::{add_values, details};
 use crate::cycle::order::Cycle;
 use crate::cycle::shared::SharedEdits;
 use crate::cycle::tally::tally;
@@ -57,14 +57,14 @@ impl Cycle<'_> {
     }
 
     fn add_set_aside(&mut self, subject: &Subject<'_>, aside: SetAside, verdict: &mut Verdict) {
-        let stopped = self.removable(&subject.policy, &aside.stopped_removals);
+        let stopped = self.kept_documents(&subject.policy, &aside.stopped_removals);
         verdict.refused.extend(aside.refused);
-        verdict.retained.extend(aside.stopped_removals);
+        verdict.retained.extend(aside.stopped_removals.into_keys());
         verdict.retained.extend(aside.withheld_removals);
         verdict.findings.refused_fields.extend(aside.hidden_fields);
 
         let details = &mut verdict.details;
-        details.omitted.extend(kept_documents(&stopped));
+        details.omitted.extend(stopped);
         details.omitted.extend(aside.omitted);
         details.left_out.extend(aside.left_out);
         details.handed_over = aside.handed_over;
