@@ -28,6 +28,9 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the withdrawal of an unreachable registration may take.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How often a replica of an earlier release is probed. One that is killed leaves its entry behind.
+const EARLIER_REPLICA_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Keeps one `APIService`.
 pub struct RegistrationKeeper {
     api: Api<APIService>,
@@ -154,7 +157,9 @@ impl RegistrationKeeper {
         let is_listing = self.plan.mode == RegistrationMode::SelfManaged;
         let replicas = self.replicas.as_ref().filter(|_| is_listing)?;
         let seen = self.api.get(&self.plan.api.object_name()).await.ok()?;
-        let [ready, _] = replicas.probe_others(&seen).await;
+        // The successor may be of an earlier release, which has to be known before the last write of the protections.
+        let ([ready, _], _) =
+            tokio::join!(replicas.probe_others(&seen), replicas.check_earlier(&seen));
         Some(ready)
     }
 
@@ -291,6 +296,10 @@ impl RegistrationKeeper {
             return Ok(());
         };
         let current = self.join(current, history).await?;
+        let has_earlier_replica = match &self.replicas {
+            Some(replicas) => replicas.check_earlier(&current).await,
+            None => false,
+        };
         let version = current.resource_version().unwrap_or_default();
         let cause = why_unavailable(&current);
         let step = history.tracker.as_mut().map_or(Step::Wait, |tracker| {
@@ -311,6 +320,7 @@ impl RegistrationKeeper {
             changed = self.wait_for_change(&version) => changed,
             () = self.wait_for_certificate(certificate) => Ok(()),
             () = timeout, if deadline.is_some() => Ok(()),
+            () = tokio::time::sleep(EARLIER_REPLICA_INTERVAL), if has_earlier_replica => Ok(()),
         }
     }
 

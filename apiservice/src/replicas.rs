@@ -1,7 +1,8 @@
 //! The replicas behind an `APIService`.
 //!
 //! Each replica lists its address in an annotation of the object. An entry may be left from a crash, so only a probe
-//! tells whether a replica runs.
+//! tells whether a replica runs. The key of an entry shows whether the replica can read the digests in the stored
+//! protections.
 
 use std::net::SocketAddr;
 
@@ -11,6 +12,8 @@ use kube::ResourceExt as _;
 use serde_json::{Map, Value, json};
 
 const KEY_PREFIX: &str = "replicas.configbutler.ai/";
+/// Ends the key of each entry, except those of earlier releases.
+const KEY_SUFFIX: &str = ".v2";
 
 /// Tells whether the replica at an address is ready.
 pub type Probe = Box<dyn Fn(SocketAddr) -> BoxFuture<'static, bool> + Send + Sync>;
@@ -21,11 +24,24 @@ pub struct Replicas {
     pub own: SocketAddr,
     /// The readiness probe for the others.
     pub probe: Probe,
+    /// Is called with whether a replica of an earlier release is ready, whenever that is found out.
+    pub report_earlier: Box<dyn Fn(bool) + Send + Sync>,
 }
 
 impl Replicas {
     pub(crate) fn is_listed(&self, service: &APIService) -> bool {
         service.annotations().get(&key(self.own)) == Some(&self.own.to_string())
+    }
+
+    /// Reports whether a replica of an earlier release is ready. Returns whether one is listed.
+    pub(crate) async fn check_earlier(&self, service: &APIService) -> bool {
+        let is_earlier = |address: &SocketAddr| {
+            *address != self.own && service.annotations().contains_key(&earlier_key(*address))
+        };
+        let probes = listed(service).filter(is_earlier).map(&self.probe);
+        let are_ready = join_all(probes).await;
+        (self.report_earlier)(are_ready.contains(&true));
+        !are_ready.is_empty()
     }
 
     /// Probes the other replicas that are listed, and returns those that are ready and those that are not.
@@ -54,12 +70,18 @@ pub(crate) fn patch(add: &[SocketAddr], remove: &[SocketAddr]) -> Value {
     let added = add
         .iter()
         .map(|address| (key(*address), json!(address.to_string())));
-    let removed = remove.iter().map(|address| (key(*address), Value::Null));
+    let removed = remove.iter().copied().map(key);
+    let outdated = add.iter().chain(remove).copied().map(earlier_key);
+    let removed = removed.chain(outdated).map(|key| (key, Value::Null));
     let annotations: Map<String, Value> = added.chain(removed).collect();
     json!({"metadata": {"annotations": annotations}})
 }
 
 fn key(address: SocketAddr) -> String {
+    earlier_key(address) + KEY_SUFFIX
+}
+
+fn earlier_key(address: SocketAddr) -> String {
     let ip = address.ip().to_string().replace(':', "-");
     format!("{KEY_PREFIX}at-{ip}-{}", address.port())
 }
@@ -71,16 +93,41 @@ mod tests {
     #[test]
     fn addresses_of_both_families_are_listed_under_valid_keys() {
         let addresses = ["10.0.0.7:10250", "[::1]:10250"].map(|text| text.parse().unwrap());
-        let service: APIService = serde_json::from_value(patch(&addresses, &[])).unwrap();
+        let mut added = patch(&addresses, &[]);
+        let annotations = added["metadata"]["annotations"].as_object_mut().unwrap();
+        annotations.retain(|_, address| !address.is_null());
+        let service: APIService = serde_json::from_value(added).unwrap();
         let keys: Vec<_> = service.annotations().keys().collect();
         let expected = [
-            "replicas.configbutler.ai/at---1-10250",
-            "replicas.configbutler.ai/at-10.0.0.7-10250",
+            "replicas.configbutler.ai/at---1-10250.v2",
+            "replicas.configbutler.ai/at-10.0.0.7-10250.v2",
         ];
         assert_eq!(keys, expected);
         assert_eq!(
             listed(&service).collect::<Vec<_>>(),
             [addresses[1], addresses[0]]
         );
+    }
+
+    #[tokio::test]
+    async fn only_a_ready_replica_with_an_earlier_key_is_reported() {
+        for (key, address, expected) in [
+            ("at-10.0.0.2-1", "10.0.0.2:1", true),
+            ("at-10.0.0.2-1.v2", "10.0.0.2:1", false),
+            ("at-10.0.0.2-9", "10.0.0.2:9", false),
+            ("at-10.0.0.1-1", "10.0.0.1:1", false),
+        ] {
+            let (reports, reported) = std::sync::mpsc::channel();
+            let replicas = Replicas {
+                own: "10.0.0.1:1".parse().unwrap(),
+                probe: Box::new(|address| Box::pin(async move { address.port() == 1 })),
+                report_earlier: Box::new(move |is_ready| reports.send(is_ready).unwrap()),
+            };
+            let service =
+                json!({"metadata": {"annotations": {format!("{KEY_PREFIX}{key}"): address}}});
+            let service = serde_json::from_value(service).unwrap();
+            replicas.check_earlier(&service).await;
+            assert_eq!(reported.try_recv(), Ok(expected), "{key}");
+        }
     }
 }

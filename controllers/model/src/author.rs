@@ -101,6 +101,8 @@ pub struct Signature {
     pub email: String,
 }
 
+/// The group of an applier that runs with an administrator's certificate.
+pub(crate) const MASTERS: &str = "system:masters";
 /// The author name used when attribution finds no author.
 const UNRESOLVED_NAME: &str = "unknown (attribution unresolved)";
 /// The author email used when attribution finds no author.
@@ -179,6 +181,11 @@ impl Author {
     /// Returns whether the author is known, and is no service account or system user.
     pub fn is_person(&self) -> bool {
         matches!(self, Self::Actor(identity) if !identity.username.starts_with("system:"))
+    }
+
+    /// Returns whether the author has an administrator's certificate, with which an applier may run too.
+    pub fn is_master(&self) -> bool {
+        matches!(self, Self::Actor(identity) if identity.groups.names().iter().any(|group| group == MASTERS))
     }
 
     /// Returns the value of the `author_kind` metric label.

@@ -39,6 +39,20 @@ pub struct Delivery {
     pub objection: Option<String>,
 }
 
+impl Delivery {
+    /// Returns whether it creates or changes an object of a folder that people own, as opposed to a mirror.
+    pub fn is_upsert_in_owned_folder(&self) -> bool {
+        let Change::Upsert { object, .. } = &self.change else {
+            return false;
+        };
+        let has_evidence = object
+            .write
+            .as_ref()
+            .is_some_and(|write| !write.is_mirrored);
+        !self.writer.is_user() || object.changed_fields().is_some() || has_evidence
+    }
+}
+
 /// Marks a change that was read from the API server's history, starting at a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Recovered {

@@ -124,6 +124,8 @@ vocabulary!(
         RecordTruncated = "RecordTruncated",
         /// Under `capture: Edits`, the writer of a change is not known to be an editor.
         UnknownEditor = "UnknownEditor",
+        /// A person made a change that the field managers give to the applier.
+        WrittenAsApplier = "WrittenAsApplier",
         /// Git has a field that the object lacks, and no event shows who removed it.
         MissingField = "MissingField",
         /// A live value may be that of an earlier commit.

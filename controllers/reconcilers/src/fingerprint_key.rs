@@ -4,7 +4,9 @@
 //! so each encrypted file that the operator cannot decrypt is rewritten once.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use applier::keep_live::ReadKey;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{ObjectMeta, PostParams};
@@ -22,9 +24,9 @@ const SECRET: &str = model::sanitize::FINGERPRINT_KEY_SECRET;
 const ENTRY: &str = "fingerprint.key";
 
 /// Reads the key once per process, and generates it if it is missing.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct FingerprintKeys {
-    key: OnceCell<FingerprintKey>,
+    key: Arc<OnceCell<FingerprintKey>>,
 }
 
 /// Why the key is unavailable.
@@ -45,6 +47,21 @@ impl FingerprintKeys {
     ) -> Result<FingerprintKey, KeyError> {
         let key = self.key.get_or_try_init(|| obtain(client, namespace)).await;
         key.cloned()
+    }
+
+    /// Returns the source of the key for the stored protections, which a standby needs too.
+    pub(crate) fn for_protections(&self, client: &Client, namespace: &Namespace) -> ReadKey {
+        let (keys, client, namespace) = (self.clone(), client.clone(), namespace.clone());
+        Arc::new(move || {
+            let (keys, client, namespace) = (keys.clone(), client.clone(), namespace.clone());
+            Box::pin(async move {
+                match keys.get(&client, &namespace).await {
+                    Ok(key) => Ok(key.digest_key()),
+                    Err(KeyError::Unusable(problem)) => Err(problem),
+                    Err(KeyError::Api(_)) => Err(format!("the request for Secret {SECRET} failed")),
+                }
+            })
+        })
     }
 }
 

@@ -150,8 +150,13 @@ impl Reconcilers {
         };
         let (observers, observer_starts) = Observers::new(Arc::new(operator.clone()));
         let keep_live = KeepLive::new(Arc::clone(&clock), keep_live::Metrics::register(registrar)?);
-        let keep_live_store =
-            keep_live::Store::new(client.clone(), &settings.namespace, &settings.lease_prefix);
+        let fingerprint_key = FingerprintKeys::default();
+        let keep_live_store = keep_live::Store::new(
+            client.clone(),
+            &settings.namespace,
+            &settings.lease_prefix,
+            fingerprint_key.for_protections(&client, &settings.namespace),
+        );
         let keeper = keep_live::Keeper::new(
             keep_live.clone(),
             Arc::new(operator.clone()),
@@ -181,7 +186,7 @@ impl Reconcilers {
             observers,
             keep_live,
             settings,
-            fingerprint_key: FingerprintKeys::default(),
+            fingerprint_key,
             clock,
             asking: HostLimiter::new(MAX_CHECKS_PER_HOST, writer::host_limiter::LONGEST),
         };

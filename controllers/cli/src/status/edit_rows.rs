@@ -134,7 +134,7 @@ impl Layout {
 fn short_name(field: &str) -> String {
     if let Some((_, rest)) = field.split_once(".env[name=") {
         let name = rest.split(']').next().unwrap_or_default();
-        return format!("env {}", name.trim_matches('"'));
+        return format!("env {}", name.replace('"', ""));
     }
     if let Some((_, resource)) = field.split_once("].resources.") {
         return resource.to_owned();

@@ -74,6 +74,11 @@ fn apply_one(object: &mut Value, edit: &Spec, action: Action) -> Result<Vec<Fiel
             })?,
         };
 
+        if let Some(repeated) = later_occurrence(object, edit, &field).filter(|_| wanted.is_none())
+        {
+            return Err(format!("{repeated} would be removed too"));
+        }
+
         let lacks_item = |item: &FieldPath| item.get(object).is_none();
         match (wanted, field.item_above().filter(lacks_item)) {
             (None, _) => remove_field(object, &field),
@@ -91,6 +96,18 @@ fn apply_one(object: &mut Value, edit: &Spec, action: Action) -> Result<Vec<Fiel
         }
     }
     Ok(fields)
+}
+
+/// Returns an item with the same key as this one that the edit does not name.
+fn later_occurrence(object: &Value, edit: &Spec, item: &FieldPath) -> Option<FieldPath> {
+    let is_edited = |later: &FieldPath| {
+        edit.values
+            .iter()
+            .any(|values| values.field == later.to_string())
+    };
+    std::iter::successors(item.next_occurrence(), FieldPath::next_occurrence)
+        .take_while(|later| later.get(object).is_some())
+        .find(|later| !is_edited(later))
 }
 
 /// A single value replaces whatever is there. A text or a list of another environment keeps its own parts.
@@ -175,6 +192,25 @@ mod tests {
         assert_eq!(both, Ok(pod("web", "web:1", &json!([]))));
         let only_first = result(live, &[&first], Action::Undo);
         assert_eq!(only_first, Err(format!("{IMAGE} has changed since")));
+    }
+
+    #[test]
+    fn undo_tells_the_occurrences_of_a_variable_apart() {
+        let mode = |value: &str| json!({"name": "MODE", "value": value});
+        let twice = |last: &str| pod("web", "web:1", &json!([mode("a"), mode(last)]));
+        let second = r##".containers[name="web"].env[name="MODE"#2]"##;
+
+        let changed = edit(&[(&format!("{second}.value"), json!("b"), json!("c"))]);
+        assert_eq!(
+            result(twice("c"), &[&changed], Action::Undo),
+            Ok(twice("b"))
+        );
+
+        let added = edit(&[(MODE, Value::Null, mode("a"))]);
+        assert_eq!(
+            result(twice("c"), &[&added], Action::Undo),
+            Err(format!("{second} would be removed too"))
+        );
     }
 
     #[test]

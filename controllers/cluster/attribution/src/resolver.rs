@@ -191,6 +191,13 @@ impl WatchResolver {
         }
     }
 
+    /// Returns who sent a change, if an admission review shows that already. It neither waits nor counts as a lookup,
+    /// because an audit policy may leave the writes of appliers out.
+    pub fn sender(&self, query: &Query) -> Option<model::capture::Sender> {
+        let admission = self.0.admission.as_ref()?;
+        admission.sender(&self.0.served, query.change.as_ref()?)
+    }
+
     /// Waits for the author of a change. The wait starts with this call, not with the first poll.
     pub fn resolve(&self, query: Query) -> impl Future<Output = Author> + Send + use<> {
         let watch = Arc::clone(&self.0);

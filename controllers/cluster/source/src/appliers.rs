@@ -21,6 +21,9 @@ pub trait Appliers: Send + Sync + 'static {
     /// Returns the last known role, without a read.
     fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole>;
 
+    /// Returns whether they run in another cluster than the objects that they deploy.
+    fn are_remote(&self) -> bool;
+
     /// Returns the reader of their Secrets, which keeps nothing else running.
     fn secrets(&self) -> ReadSecrets;
 }

@@ -10,6 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use model::ResourceId;
+use model::keep_live::DigestKey;
 use serde_json::{Map, Value};
 use sha2::{Digest, Sha256};
 use std::fmt;
@@ -25,6 +26,8 @@ const KEY: &str = ",key:";
 const ENCRYPTED: &str = ",sealed:";
 /// The input from which a key's tag is derived.
 const TAGGED: &[u8] = b"gitops-reverser fingerprint key";
+/// The input from which the key of the protections is derived.
+const PROTECTIONS: &[u8] = b"gitops-reverser protections key";
 
 /// The key of the fingerprints, kept in a Secret of the operator's namespace. Never printed.
 #[derive(Clone)]
@@ -44,6 +47,11 @@ impl FingerprintKey {
         let mut mac = self.mac();
         mac.update(TAGGED);
         STANDARD.encode(&mac.finalize().into_bytes()[..9])
+    }
+
+    /// Derives the key of the digests in the stored protections.
+    pub fn digest_key(&self) -> DigestKey {
+        DigestKey::new(&self.derived(PROTECTIONS))
     }
 
     /// Derives an independent key for another purpose.

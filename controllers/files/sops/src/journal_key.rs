@@ -1,4 +1,4 @@
-//! Encrypts the journal records of sensitive objects.
+//! Encrypts the journal records that may have secrets.
 //!
 //! The key is derived from the fingerprint key, so only one Secret is needed. Each record is bound to a context
 //! given by the caller and cannot be decrypted in another.

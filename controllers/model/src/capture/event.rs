@@ -27,6 +27,9 @@ pub(crate) struct Write {
     /// Whether it changed only what no new document has, such as a controller's finalizer.
     #[serde(skip)]
     is_incidental: bool,
+    /// Whether a mirror saw it.
+    #[serde(skip)]
+    pub(crate) is_mirrored: bool,
 }
 
 impl Write {
@@ -72,6 +75,7 @@ impl Write {
             is_only_controlled: before.digest == after.digest,
             is_incidental: before.user_finalizers == after.user_finalizers
                 && before.content_digest == after.content_digest,
+            is_mirrored: false,
         }
     }
 
@@ -115,6 +119,7 @@ impl DesiredObject {
         edit.write = Some(Box::new(Write {
             controlled,
             is_only_controlled: has_same_digest,
+            is_mirrored: true,
             ..Write::default()
         }));
         Some(edit)

@@ -6,7 +6,7 @@ use crate::fields::{APPLIERS, FieldPath, HELM, Ownership};
 use crate::{Actor, Author, DesiredObject, Refusal, RefusalCode, RefusalScope, ResourceId};
 
 /// Field managers of the tools that people edit with. Browsers are recorded as `Mozilla`.
-const TOOLS: &[&str] = &[
+pub(super) const TOOLS: &[&str] = &[
     "kubectl*",
     "oc",
     "oc.exe",

@@ -7,6 +7,7 @@ mod evidence;
 mod exclude;
 mod helm;
 mod kept;
+mod sender;
 
 #[cfg(test)]
 mod tests;
@@ -22,6 +23,7 @@ pub use evidence::{Origin, unknown_editor};
 pub use exclude::{ExcludedFields, Exclusions};
 pub use helm::{HelmValues, NamedChart, NamedRelease, SideEffects};
 pub(crate) use kept::Kept;
+pub use sender::Sender;
 
 /// The settings `capture`, `editors`, `exclude`, `helm` and `passwords` of a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

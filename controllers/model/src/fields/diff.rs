@@ -7,6 +7,9 @@ use serde_json::Value;
 use super::ownership::{Ownership, child};
 use super::{FieldPath, ItemKey, Step};
 
+/// The built-in lists whose key is `name`, and in which the API server accepts a name twice.
+const MAY_REPEAT_NAMES: [&str; 2] = ["env", "imagePullSecrets"];
+
 /// The result of [`diff`].
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Difference {
@@ -92,6 +95,10 @@ impl Walk {
         let (Some(old_keys), Some(new_keys)) = (keys_of(old, &names), keys_of(new, &names)) else {
             return;
         };
+        let has_repeats = old_keys.iter().chain(&new_keys).any(|key| key.repeats > 0);
+        if has_repeats && !self.is_keyed_list() {
+            return;
+        }
         let mut kept = Vec::new();
         for (key, item) in new_keys.into_iter().zip(new) {
             match key.position(old) {
@@ -110,6 +117,12 @@ impl Walk {
         if !kept.is_sorted() {
             self.found.reordered.push(FieldPath(self.path.clone()));
         }
+    }
+
+    /// Without managed fields, a repeated name usually shows that a list has another key, as with `volumeMounts`.
+    fn is_keyed_list(&self) -> bool {
+        !self.is_by_name
+            || matches!(self.path.last(), Some(Step::Key(list)) if MAY_REPEAT_NAMES.contains(&list.as_str()))
     }
 
     fn item(&mut self, key: ItemKey) {
@@ -143,12 +156,7 @@ pub(super) fn key_names(sets: &[&Value]) -> Vec<String> {
         .collect()
 }
 
-/// Returns the key of each item, or `None` unless the keys tell the items apart.
+/// Returns the key of each item, or `None` if one has none.
 pub(super) fn keys_of(items: &[Value], names: &[String]) -> Option<Vec<ItemKey>> {
-    let keys: Vec<ItemKey> = items
-        .iter()
-        .map(|item| ItemKey::of(item, names))
-        .collect::<Option<_>>()?;
-    let distinct = keys.iter().collect::<BTreeSet<_>>().len();
-    (distinct == keys.len()).then_some(keys)
+    ItemKey::of_each(items, names).into_iter().collect()
 }

@@ -3,23 +3,24 @@
 use serde_json::{Value, json};
 
 use super::ownership::member;
-use super::{FieldPath, Step};
+use super::{FieldPath, Step, get};
 
 const ENTRIES: &str = "/metadata/managedFields";
 const SET: &str = "fieldsV1";
 
 /// Gives a field the managers that it has in `source`, and no others.
 pub(crate) fn copy_managers(target: &mut Value, source: &Value, field: &FieldPath) {
+    let steps = managed_steps(field, source);
     let Some(entries) = target.pointer_mut(ENTRIES).and_then(Value::as_array_mut) else {
         return;
     };
     for set in entries.iter_mut().filter_map(|entry| entry.get_mut(SET)) {
-        remove(set, &field.0);
+        remove(set, steps);
     }
 
     let owners = source.pointer(ENTRIES).and_then(Value::as_array);
     for owner in owners.into_iter().flatten() {
-        let Some((members, managed)) = find(&owner[SET], &field.0) else {
+        let Some((members, managed)) = find(&owner[SET], steps) else {
             continue;
         };
         let known = entries.iter().position(|it| is_same_manager(it, owner));
@@ -32,6 +33,17 @@ pub(crate) fn copy_managers(target: &mut Value, source: &Value, field: &FieldPat
         insert(&mut entries[position][SET], &members, managed);
     }
     entries.retain(|entry| !is_empty(&entry[SET]));
+}
+
+/// Cuts a path after an item whose key is repeated. The API server records all items of that key as one value.
+fn managed_steps<'a>(field: &'a FieldPath, object: &Value) -> &'a [Step] {
+    let steps = &field.0[..];
+    let is_repeated = |depth: &usize| match (&steps[*depth], get(object, &steps[..*depth])) {
+        (Step::Item(key), Some(Value::Array(items))) => key.occurrences(items).count() > 1,
+        _ => false,
+    };
+    let repeated = (0..steps.len()).find(is_repeated);
+    repeated.map_or(steps, |depth| &steps[..=depth])
 }
 
 fn is_same_manager(one: &Value, other: &Value) -> bool {

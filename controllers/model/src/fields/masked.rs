@@ -33,8 +33,9 @@ pub fn masked_values<'a>(literal: &'a Value, masked: &'a Value) -> Vec<MaskedVal
             }
         }
         (Value::Array(literal), Value::Array(masked)) => {
-            for (literal, masked) in literal.iter().zip(masked) {
-                let step = || ItemKey::of(masked, &["name".to_owned()]).map(Step::Item);
+            let keys = std::cell::LazyCell::new(|| ItemKey::of_each(masked, &["name".to_owned()]));
+            for (position, (literal, masked)) in literal.iter().zip(masked).enumerate() {
+                let step = || keys[position].clone().map(Step::Item);
                 descend(&step, literal, masked);
             }
         }

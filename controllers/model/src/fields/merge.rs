@@ -139,10 +139,10 @@ pub(super) fn is_empty(value: &Value) -> bool {
 pub(super) fn get_mut<'a>(parent: &'a mut Value, step: &Step) -> Option<&'a mut Value> {
     match step {
         Step::Key(key) => parent.get_mut(key),
-        Step::Item(key) => parent
-            .as_array_mut()?
-            .iter_mut()
-            .find(|item| key.matches(item)),
+        Step::Item(key) => {
+            let position = key.position(parent.as_array()?)?;
+            parent.get_mut(position)
+        }
     }
 }
 
@@ -154,14 +154,10 @@ fn set(parent: &mut Value, step: &Step, value: Value, source_parent: Option<&Val
                 items[at] = value;
                 return;
             }
-            // A new item goes before the first one that follows it in the source.
             let source = source_parent
                 .and_then(Value::as_array)
                 .map_or(&[][..], Vec::as_slice);
-            let names: Vec<String> = key.0.iter().map(|(name, _)| name.clone()).collect();
-            let mut following = source.iter().skip_while(|item| !key.matches(item)).skip(1);
-            let at = following.find_map(|item| super::ItemKey::of(item, &names)?.position(items));
-            items.insert(at.unwrap_or(items.len()), value);
+            key.insert(items, value, source);
         }
         _ => {}
     }
@@ -170,7 +166,7 @@ fn set(parent: &mut Value, step: &Step, value: Value, source_parent: Option<&Val
 fn remove(parent: &mut Value, step: &Step) {
     match (parent, step) {
         (Value::Object(map), Step::Key(key)) => drop(map.remove(key)),
-        (Value::Array(items), Step::Item(key)) => items.retain(|item| !key.matches(item)),
+        (Value::Array(items), Step::Item(key)) => key.remove(items),
         _ => {}
     }
 }

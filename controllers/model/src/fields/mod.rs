@@ -1,9 +1,11 @@
 //! Fields of an object: paths, differences between two states, and who owns them.
 //!
 //! A path addresses list items by the keys that managed fields give them. A list without such keys is one value.
+//! `item_key` tells apart the items that repeat a key.
 
 mod diff;
 mod injected;
+mod item_key;
 mod managers;
 mod masked;
 mod merge;
@@ -26,6 +28,8 @@ use crate::sanitize::copies::SensitiveValues;
 use crate::wildcard::matches;
 
 pub use diff::{Difference, diff, diff_by_name};
+pub(crate) use item_key::DEFAULT_PROTOCOL;
+use item_key::ItemKey;
 pub(crate) use managers::copy_managers;
 pub use masked::{MaskedValue, masked_values};
 pub use merge::{copies_other_fields, copy_fields, may_replace, put, remove_field};
@@ -50,41 +54,6 @@ enum Step {
     Item(ItemKey),
 }
 
-/// The key fields of a list item, each with its value as JSON text. A document may omit one that has a default.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-struct ItemKey(Vec<(String, Option<String>)>);
-
-impl ItemKey {
-    /// Returns `None` for an item that has none of the key fields.
-    fn of(item: &Value, names: &[String]) -> Option<Self> {
-        let has_key = names.iter().any(|name| item.get(name).is_some());
-        let fields = names
-            .iter()
-            .map(|name| (name.clone(), key_text(item, name)));
-        has_key.then(|| Self(fields.collect()))
-    }
-
-    fn matches(&self, item: &Value) -> bool {
-        let mut compared = self
-            .0
-            .iter()
-            .filter_map(|(name, value)| Some(*value.as_ref()? == key_text(item, name)?));
-        compared
-            .next()
-            .is_some_and(|same| same && compared.all(|same| same))
-    }
-
-    fn position(&self, items: &[Value]) -> Option<usize> {
-        items.iter().position(|item| self.matches(item))
-    }
-}
-
-/// Returns a key field of an item. The protocol of a port is the only built-in key field with a default.
-fn key_text(item: &Value, name: &str) -> Option<String> {
-    let default = || (name == "protocol").then(|| "\"TCP\"".to_owned());
-    item.get(name).map(Value::to_string).or_else(default)
-}
-
 /// Returns whether a key of a document may have a `${…}` or a `<…>` that an applier replaces.
 fn has_token(key: &str) -> bool {
     key.contains(['$', '<'])
@@ -102,7 +71,7 @@ impl Step {
     fn get<'a>(&self, value: &'a Value) -> Option<&'a Value> {
         match self {
             Self::Key(key) => value.get(key),
-            Self::Item(key) => value.as_array()?.iter().find(|item| key.matches(item)),
+            Self::Item(key) => value.get(key.position(value.as_array()?)?),
         }
     }
 }
@@ -153,11 +122,13 @@ impl FieldPath {
                     .flatten()
                     .filter(|(key, _)| matches(pattern, key));
                 let keys = keys.map(|(key, below)| (Step::Key(key.clone()), below));
-                let items = value.as_array().into_iter().flatten().filter_map(|item| {
+                let items = value.as_array().map_or(&[][..], Vec::as_slice);
+                let item_keys = ItemKey::of_each(items, &["name".to_owned()]);
+                let items = items.iter().zip(item_keys).filter_map(|(item, key)| {
                     item["name"]
                         .as_str()
                         .filter(|name| matches(pattern, name))?;
-                    Some((Step::Item(ItemKey::of(item, &["name".to_owned()])?), item))
+                    Some((Step::Item(key?), item))
                 });
                 found.extend(
                     keys.chain(items)
@@ -198,6 +169,30 @@ impl FieldPath {
     /// Returns the innermost list item that holds the field.
     pub fn item_above(&self) -> Option<Self> {
         std::iter::successors(self.parent(), Self::parent).find(Self::is_item)
+    }
+
+    /// Returns the next item with the same key, if this is a list item. Removing this one removes that one too.
+    pub fn next_occurrence(&self) -> Option<Self> {
+        let mut next = self.clone();
+        let Step::Item(key) = next.0.last_mut()? else {
+            return None;
+        };
+        key.repeats += 1;
+        Some(next)
+    }
+
+    /// Returns the path for a copy of the object in which `convert` has replaced every value.
+    pub(crate) fn with_converted_items(&self, convert: impl Fn(&Value) -> Value) -> Self {
+        let mut path = self.clone();
+        for step in &mut path.0 {
+            let Step::Item(key) = step else { continue };
+            for text in key.fields.iter_mut().filter_map(|(_, text)| text.as_mut()) {
+                if let Ok(value) = serde_json::from_str(text) {
+                    *text = convert(&value).to_string();
+                }
+            }
+        }
+        path
     }
 
     /// Returns the field's key, unless it is a list item.
@@ -243,7 +238,7 @@ impl FieldPath {
     pub fn may_be_named(&self, other: &str) -> bool {
         let is_by_name = |step: &&Step| match step {
             Step::Key(_) => true,
-            Step::Item(key) => key.0.iter().all(|(name, _)| name == "name"),
+            Step::Item(key) => key.names().all(|name| name == "name"),
         };
         let list = Self(self.0.iter().take_while(is_by_name).cloned().collect());
         let item = other.strip_prefix(&list.to_string());
@@ -263,9 +258,7 @@ impl FieldPath {
         };
         let is_substituted = match (get(document, &self.0[..at]), &self.0[at]) {
             (Some(Value::Object(map)), Step::Key(_)) => map.keys().any(|it| has_token(it)),
-            (Some(Value::Array(items)), Step::Item(key)) => {
-                has_token_key(items, key.0.iter().map(|(name, _)| name))
-            }
+            (Some(Value::Array(items)), Step::Item(key)) => has_token_key(items, key.names()),
             _ => false,
         };
         if is_substituted {
@@ -280,7 +273,7 @@ impl FieldPath {
         match self.0.get(cut.0.len()) {
             Some(Step::Key(key)) => vec![key.clone()],
             Some(Step::Item(key)) => key
-                .0
+                .fields
                 .iter()
                 .filter_map(|(_, name)| serde_json::from_str(name.as_ref()?).ok())
                 .collect(),
@@ -319,12 +312,7 @@ impl fmt::Display for FieldPath {
             match step {
                 Step::Key(key) if key.contains(['.', '[']) => write!(f, "[{key:?}]")?,
                 Step::Key(key) => write!(f, ".{key}")?,
-                Step::Item(key) => {
-                    let fields = key.0.iter();
-                    let fields = fields
-                        .filter_map(|(name, value)| Some(format!("{name}={}", value.as_ref()?)));
-                    write!(f, "[{}]", fields.collect::<Vec<_>>().join(","))?;
-                }
+                Step::Item(key) => write!(f, "[{key}]")?,
             }
         }
         Ok(())

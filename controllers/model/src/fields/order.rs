@@ -40,8 +40,8 @@ impl Reorder {
 
     /// Returns the positions in `items` of those `wanted` items that it has.
     pub(crate) fn positions(&self, wanted: &[Value], items: &[Value]) -> Vec<usize> {
-        let position = |item| ItemKey::of(item, &self.keys)?.position(items);
-        wanted.iter().filter_map(position).collect()
+        let keys = ItemKey::of_each(wanted, &self.keys).into_iter();
+        keys.filter_map(|key| key?.position(items)).collect()
     }
 
     /// Items that only `target` has keep their positions.

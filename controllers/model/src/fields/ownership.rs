@@ -171,6 +171,22 @@ impl Ownership {
         self.applied_at() > earlier.applied_at() || self.appliers().any(has_gained)
     }
 
+    /// Returns whether somebody other than the applier has gained a part of a field since an earlier state, such as an
+    /// item of a set. The applier may still own its other parts.
+    pub(super) fn user_has_added_to(&self, earlier: &Self, field: &FieldPath) -> bool {
+        fn part<'a>(manager: &'a Manager, field: &FieldPath) -> Option<&'a Value> {
+            field.0.iter().try_fold(&manager.fields, child)
+        }
+        let has_gained = |manager: &Manager| {
+            let before = earlier.0.iter().filter(|old| old.name == manager.name);
+            let mut before = before.filter_map(|old| part(old, field));
+            part(manager, field)
+                .is_some_and(|now| count(now) > 1 && before.all(|old| !contains(old, now)))
+        };
+        let mut users = self.0.iter().filter(|manager| !manager.is_applier);
+        users.any(has_gained)
+    }
+
     /// Returns whether Argo CD may have set these fields while it took the object over from `kubectl apply`.
     pub(super) fn may_be_migration(&self, earlier: &Self, set: &[&FieldPath]) -> bool {
         let before = earlier

@@ -41,16 +41,30 @@ fn step(text: &str) -> Option<(Step, &str)> {
         let (name, rest) = text.split_once('=')?;
         let (value, rest) = scalar(rest)?;
         fields.push((name.to_owned(), Some(value.to_string())));
-        match rest.strip_prefix(',') {
-            Some(rest) => text = rest,
-            None => return Some((Step::Item(ItemKey(fields)), rest.strip_prefix(']')?)),
-        }
+        let Some(next) = rest.strip_prefix(',') else {
+            let (occurrence, rest) = rest.split_once(']')?;
+            let repeats = repeats(occurrence)?;
+            return Some((Step::Item(ItemKey { fields, repeats }), rest));
+        };
+        text = next;
     }
+}
+
+/// Reads what follows the key fields of an item: nothing, or `#2` for its second occurrence.
+fn repeats(occurrence: &str) -> Option<usize> {
+    if occurrence.is_empty() {
+        return Some(0);
+    }
+    let number: u16 = occurrence.strip_prefix('#')?.parse().ok()?;
+    usize::from(number).checked_sub(1)
 }
 
 /// Splits a JSON value off the start of a text.
 fn scalar(text: &str) -> Option<(Value, &str)> {
-    let mut values = serde_json::Deserializer::from_str(text).into_iter::<Value>();
+    // The parser takes a `#` right after a number for a part of it.
+    let end = text.find('#').filter(|_| !text.starts_with('"'));
+    let start = &text[..end.unwrap_or(text.len())];
+    let mut values = serde_json::Deserializer::from_str(start).into_iter::<Value>();
     let value = values.next()?.ok()?;
     Some((value, &text[values.byte_offset()..]))
 }
@@ -67,10 +81,19 @@ mod tests {
             r#".metadata.annotations["a.b/c[0]"]"#,
             r#".spec.containers[name="a],\"b"].env[name="A.B"].value"#,
             r#".spec.ports[port=80,protocol="TCP"]"#,
+            r##".env[name="#"#2].value"##,
+            ".ports[port=80#3]",
         ] {
             assert_eq!(text.parse::<FieldPath>().unwrap().to_string(), text);
         }
-        for text in ["spec", ".a[", ".a[name=web]", r#".a["b""#] {
+        for text in [
+            "spec",
+            ".a[",
+            ".a[name=web]",
+            ".a[n=1#0]",
+            ".a[n=1x]",
+            r#".a["b""#,
+        ] {
             assert_eq!(text.parse::<FieldPath>(), Err(InvalidPath));
         }
     }

@@ -106,7 +106,93 @@ fn keyed_items_change_alone_and_a_new_order_is_a_users_change_of_the_list() {
     let swapped = classified(&before, &env(json!([item("b", 1), item("a", 1)])));
     assert_eq!(swapped, (Writer::User, ".spec.env".to_owned()));
     let repeated = classified(&before, &env(json!([item("a", 1), item("a", 2)])));
-    assert_eq!(repeated.1, ".spec.env");
+    assert_eq!(repeated.1, r##".spec.env[name="a"#2] .spec.env[name="b"]"##);
+}
+
+/// Returns a spec with variables that are given as `NAME=VALUE`.
+fn variables(text: &str) -> Value {
+    let pairs = text.split(' ').filter_map(|pair| pair.split_once('='));
+    let items = pairs.map(|(name, value)| json!({"name": name, "value": value}));
+    json!({"env": Vec::from_iter(items)})
+}
+
+#[test]
+fn a_variable_beside_a_repeated_one_is_its_editors() {
+    let applied = (FLUX, 1, json!({"f:env": {r#"k:{"name":"Z"}"#: {}}}));
+    let added = json!({"f:env": {r#"k:{"name":"T"}"#: {".": {}, "f:name": {}, "f:value": {}}}});
+    let before = tracked(variables("Z=1 Z=1"), std::slice::from_ref(&applied));
+    let after = tracked(variables("Z=1 Z=1 T=1"), &[applied, ("kubectl", 2, added)]);
+    assert_eq!(
+        classified(&before, &after),
+        (Writer::User, r#".spec.env[name="T"]"#.to_owned())
+    );
+}
+
+#[test]
+fn an_item_that_a_user_adds_to_an_applied_set_is_an_edit() {
+    let applied = (FLUX, 1, json!({"f:hosts": {r#"v:"a""#: {}}}));
+    let before = tracked(json!({"hosts": ["a"]}), std::slice::from_ref(&applied));
+    let user = ("kubectl", 2, json!({"f:hosts": {r#"v:"b""#: {}}}));
+    let after = tracked(json!({"hosts": ["a", "b"]}), &[applied, user]);
+    assert_eq!(
+        classified(&before, &after),
+        (Writer::User, ".spec.hosts".to_owned())
+    );
+}
+
+#[test]
+fn every_edit_of_a_list_with_repeated_names_is_written_and_taken_back() {
+    let keys = json!({"f:env": {r#"k:{"name":"Z"}"#: {}}});
+    let state = |text: &str| object(variables(text), &[("kubectl", 1, keys.clone())]);
+    let lists = [
+        "A=1",
+        "Z=1",
+        "Z=1 Z=2",
+        "Z=2 Z=1",
+        "Z=1 A=1 Z=2",
+        "A=1 Z=1 Z=2 Z=3",
+        "Z=1 Z=3 A=2",
+    ];
+    for (old, new) in lists.iter().flat_map(|old| lists.map(|new| (old, new))) {
+        let edit = crate::Edit::between(&state(old), &state(new));
+        let edit: crate::Edit = serde_json::from_value(json!(edit)).unwrap();
+
+        // A colleague's variable stays.
+        let mut document = json!({"spec": variables(&format!("OTHER=1 {old}"))});
+        edit.copy_changes(&mut document, &edit.value().into());
+        let wanted = variables(&format!("OTHER=1 {new}"));
+        assert_eq!(document["spec"], wanted, "{old} to {new}");
+
+        // Old values say nothing about the positions of different names.
+        let by_name = |mut spec: Value| {
+            let items = spec["env"].as_array_mut().unwrap();
+            items.sort_by_key(|item| item["name"].to_string());
+            spec
+        };
+        let restored = edit.before().value()["spec"].clone();
+        assert_eq!(by_name(restored), by_name(variables(old)), "{old} to {new}");
+    }
+}
+
+#[test]
+fn only_a_later_occurrence_is_stored_with_its_number() {
+    let first: FieldPath = r#"[name="Z"]"#.parse().unwrap();
+    assert_eq!(json!(first), json!([{"Item": [["name", "\"Z\""]]}]));
+    assert_eq!(
+        json!(first.next_occurrence()),
+        json!([{"Item": [["name", "\"Z\""], ["#", "1"]]}])
+    );
+}
+
+#[test]
+fn without_managed_fields_two_mounts_of_a_volume_are_no_repeated_item() {
+    let mounts = |path: &str| json!({"volumeMounts": [{"name": "v", "mountPath": "/a"}, {"name": "v", "mountPath": path}]});
+    let changed = |old: Value, new: Value| diff_by_name(&old, &new)[0].to_string();
+    assert_eq!(changed(mounts("/b"), mounts("/c")), ".volumeMounts");
+    assert_eq!(
+        changed(variables("Z=1 Z=2"), variables("Z=1 Z=3")),
+        r##".env[name="Z"#2].value"##
+    );
 }
 
 #[test]

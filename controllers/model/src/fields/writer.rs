@@ -84,6 +84,10 @@ pub fn classify_write(
         .iter()
         .any(|field| new_owners.other_owner(field).is_some())
         || new_owners.has_new_string_data(&old_owners)
+        || (old_time.is_some()
+            && set
+                .iter()
+                .any(|field| new_owners.user_has_added_to(&old_owners, field)))
     {
         Writer::User
     } else if set.iter().any(|field| new_owners.applier_owns(field))

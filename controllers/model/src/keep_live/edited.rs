@@ -2,24 +2,22 @@
 
 use std::fmt;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
 
+use super::digest::{DigestKey, abridged, comparable, comparable_path};
 use crate::fields::{FieldPath, Ownership, diff, put, remove_field};
 use crate::object::{DesiredObject, LiveObject};
 
-/// A longer string is recorded as its digest. Names, which identify list items, are shorter.
-const MAX_STRING_BYTES: usize = 256;
-
 /// One field of an edit. Its values serve only comparisons, and never reach an object.
-#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub struct EditedField {
     pub path: FieldPath,
     old: Option<Value>,
     new: Option<Value>,
+    /// Set if the values are keyed digests, as they are in and from the store.
+    #[serde(skip)]
+    pub(super) key: Option<DigestKey>,
 }
 
 impl EditedField {
@@ -28,7 +26,27 @@ impl EditedField {
             path,
             old: old.map(abridged),
             new: new.map(abridged),
+            key: None,
         }
+    }
+
+    /// Replaces its values by keyed digests, unless they already are. The keys of list items stay in its path.
+    pub fn conceal(&mut self, key: &DigestKey) {
+        if !self.is_concealed() {
+            for value in self.old.iter_mut().chain(&mut self.new) {
+                *value = key.conceal(value);
+            }
+            self.assume_concealed(key);
+        }
+    }
+
+    /// Gives a field that was stored after [`conceal`](Self::conceal) its key again.
+    pub fn assume_concealed(&mut self, key: &DigestKey) {
+        self.key = Some(key.clone());
+    }
+
+    pub fn is_concealed(&self) -> bool {
+        self.key.is_some()
     }
 
     /// Returns the fields in which the sanitized states differ, with the values that the live states have.
@@ -47,17 +65,17 @@ impl EditedField {
 
     /// Returns whether an object has the value that the edit has set.
     pub fn is_live_in(&self, object: &Value) -> bool {
-        self.path.get(object).map(abridged) == self.new
+        self.value_in(object) == self.new
     }
 
     /// Returns whether an object has the value that the edit has replaced.
     pub fn is_reverted_in(&self, object: &Value) -> bool {
-        self.path.get(object).map(abridged) == self.old
+        self.value_in(object) == self.old
     }
 
     /// Returns whether an edit of the same field began with another value than this one has set.
     pub fn is_interrupted_before(&self, later: &Self) -> bool {
-        self.path == later.path && self.new != later.old
+        self.path == later.path && self.in_form_of(later).new != later.in_form_of(self).old
     }
 
     /// Returns whether its old and its new value are the same.
@@ -70,12 +88,30 @@ impl EditedField {
         for field in later {
             let last = fields.iter_mut().rfind(|it| it.path.overlaps(&field.path));
             match last.filter(|last| last.path == field.path) {
-                Some(last) => last.new = field.new,
+                Some(last) => {
+                    *last = last.in_form_of(&field);
+                    last.new = field.in_form_of(last).new;
+                }
                 None => fields.push(field),
             }
         }
     }
 
+    /// Returns a copy whose values can be compared with those of another field.
+    pub(super) fn in_form_of(&self, other: &Self) -> Self {
+        let mut field = self.clone();
+        if let Some(key) = &other.key {
+            field.conceal(key);
+        }
+        field
+    }
+
+    fn value_in(&self, object: &Value) -> Option<Value> {
+        let value = self.path.get(object)?;
+        Some(comparable(value, self.key.as_ref()))
+    }
+
+    /// `state` has its values in the same form as this field.
     pub(super) fn undo(&self, state: &mut Value) {
         self.set(state, self.old.clone());
     }
@@ -85,9 +121,10 @@ impl EditedField {
     }
 
     fn set(&self, state: &mut Value, value: Option<Value>) {
+        let path = comparable_path(&self.path, self.key.as_ref());
         match value {
-            Some(value) => put(state, &self.path, value),
-            None => remove_field(state, &self.path),
+            Some(value) => put(state, &path, value),
+            None => remove_field(state, &path),
         }
     }
 }
@@ -96,20 +133,5 @@ impl fmt::Debug for EditedField {
     /// Shows the keys only, because values and the names of items may be secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "EditedField({})", self.path.clone().without_items())
-    }
-}
-
-/// Replaces long strings by their digests, so that the edits of a large file take little room.
-pub(super) fn abridged(value: &Value) -> Value {
-    match value {
-        Value::String(text) if text.len() > MAX_STRING_BYTES => {
-            format!("sha256:{}", STANDARD.encode(Sha256::digest(text))).into()
-        }
-        Value::Array(items) => items.iter().map(abridged).collect(),
-        Value::Object(fields) => fields
-            .iter()
-            .map(|(key, field)| (key.clone(), abridged(field)))
-            .collect(),
-        other => other.clone(),
     }
 }

@@ -2,8 +2,9 @@
 //! keeps its live value, list position and managers. Everything else in that update passes.
 //!
 //! [`keep`] is that rule. [`edited`] records the fields of an edit, and [`scope`] says whose writes of which types it
-//! concerns. How long an edit is pending is decided elsewhere.
+//! concerns. [`digest`] keeps their values out of the store. How long an edit is pending is decided elsewhere.
 
+mod digest;
 mod edited;
 mod scope;
 #[cfg(test)]
@@ -13,8 +14,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
+pub use self::digest::DigestKey;
+use self::digest::{comparable, comparable_path};
 pub use self::edited::EditedField;
-use self::edited::abridged;
 pub use self::scope::{Requester, applier_condition, is_protectable};
 use crate::fields::{FieldPath, Ownership, copies_other_fields, copy_fields, copy_managers};
 
@@ -135,6 +137,8 @@ impl Claim {
 /// The states that the live object had around each pending edit, as far as their fields go.
 struct History<'a> {
     edits: &'a [PendingEdit<'a>],
+    /// Set if the states consist of keyed digests, because an edit is from the store.
+    key: Option<&'a DigestKey>,
     live: Value,
     before: Vec<Value>,
     after: Vec<Value>,
@@ -142,22 +146,32 @@ struct History<'a> {
 
 impl<'a> History<'a> {
     fn of(live: &Value, edits: &'a [PendingEdit<'a>]) -> Self {
-        let live = abridged(live);
+        let mut fields = edits.iter().flat_map(|edit| edit.fields);
+        let concealed = fields.find(|field| field.is_concealed());
+        let key = concealed.and_then(|field| field.key.as_ref());
+        let alike = |field: &EditedField| field.in_form_of(concealed.unwrap_or(field));
+
+        let live = comparable(live, key);
         let mut state = live.clone();
         let mut before = Vec::new();
         for edit in edits.iter().rev() {
-            edit.fields.iter().rev().for_each(|it| it.undo(&mut state));
+            for field in edit.fields.iter().rev() {
+                alike(field).undo(&mut state);
+            }
             before.push(state.clone());
         }
         before.reverse();
 
         let mut after = Vec::new();
         for edit in edits {
-            edit.fields.iter().for_each(|it| it.redo(&mut state));
+            for field in edit.fields {
+                alike(field).redo(&mut state);
+            }
             after.push(state.clone());
         }
         Self {
             edits,
+            key,
             live,
             before,
             after,
@@ -166,12 +180,14 @@ impl<'a> History<'a> {
 
     /// Returns whether the live value is from one of the edits. The last of them may never have been stored.
     fn is_still_edited(&self, field: &FieldPath) -> bool {
+        let field = comparable_path(field, self.key);
         let live = field.get(&self.live);
         self.after.iter().any(|state| field.get(state) == live)
     }
 
     /// Returns whether the live value is none that Git had before one of the edits, as it is after an undo.
     fn is_new_value(&self, field: &FieldPath) -> bool {
+        let field = comparable_path(field, self.key);
         let mut states = self.edits.iter().zip(&self.before);
         states
             .all(|(edit, before)| !edit.replaces_git || field.get(before) != field.get(&self.live))
@@ -179,7 +195,8 @@ impl<'a> History<'a> {
 
     /// Returns the position of the edit before which Git had the value that an update brings back.
     fn restored_by(&self, written: &Value, field: &FieldPath) -> Option<usize> {
-        let wanted = field.get(written).map(abridged);
+        let wanted = field.get(written).map(|value| comparable(value, self.key));
+        let field = comparable_path(field, self.key);
         if wanted.as_ref() == field.get(&self.live) {
             return None;
         }

@@ -2,11 +2,10 @@
 
 use serde_json::json;
 
+use crate::author::MASTERS;
 use crate::resource::TypeId;
 
 const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
-/// The group of an applier that runs with an administrator's certificate.
-const MASTERS: &str = "system:masters";
 /// How the name of Argo CD's controller ends. Its Replace names no field manager.
 const ARGO_CD: &str = "argocd-application-controller";
 const MANAGERS: [&str; 3] = [

@@ -34,7 +34,25 @@ fn fields(old: &Value, new: &Value) -> Vec<EditedField> {
 
 /// Returns what is stored. `states` are those before the first edit and after each, with whether Git has had them.
 fn stored(requester: Requester<'_>, states: &[(Value, bool)], written: &Value) -> Value {
-    let edited = Vec::from_iter(states.windows(2).map(|it| fields(&it[0].0, &it[1].0)));
+    let mut edited = Vec::from_iter(states.windows(2).map(|it| fields(&it[0].0, &it[1].0)));
+    let object = stored_with(&edited, requester, states, written);
+
+    // A restart after any of the edits leaves only digests of those before it, which must decide the same.
+    for position in 0..edited.len() {
+        for field in &mut edited[position] {
+            field.conceal(&DigestKey::new(&[1; 32]));
+        }
+        assert_eq!(stored_with(&edited, requester, states, written), object);
+    }
+    object
+}
+
+fn stored_with(
+    edited: &[Vec<EditedField>],
+    requester: Requester<'_>,
+    states: &[(Value, bool)],
+    written: &Value,
+) -> Value {
     let edits = edited
         .iter()
         .zip(states)
@@ -83,6 +101,19 @@ fn the_rest_of_a_release_passes() {
             env(&[("A", "1"), ("B", "1"), ("C", "2")]),
             env(&[("NEW", "1"), ("A", "1"), ("C", "2")]),
         ),
+        // Each occurrence of a repeated variable is a field of its own.
+        (
+            env(&[("Z", "1"), ("Z", "1"), ("C", "1")]),
+            env(&[("Z", "1"), ("Z", "fix"), ("C", "1"), ("NEW", "1")]),
+            env(&[("Z", "1"), ("Z", "1"), ("C", "2")]),
+            env(&[("Z", "1"), ("Z", "fix"), ("C", "2"), ("NEW", "1")]),
+        ),
+        (
+            env(&[("Z", "1"), ("Z", "2"), ("C", "1")]),
+            env(&[("C", "1")]),
+            env(&[("Z", "1"), ("Z", "2"), ("C", "2")]),
+            env(&[("C", "2")]),
+        ),
         // A list without keys is one value.
         (
             json!({"args": ["a", "b"]}),
@@ -126,6 +157,18 @@ fn an_item_that_was_changed_and_then_removed_stays_away_as_a_whole() {
         (workload(&env(&[("A", "1")])), false),
     ];
     assert_eq!(stored(FLUX, &states, &states[0].0), states[2].0);
+}
+
+#[test]
+fn a_concealed_field_joins_a_later_edit_that_undoes_it() {
+    let [git, edited] = ["1", "2"].map(|tag| workload(&json!({"image": tag})));
+    let (mut joined, undo) = (fields(&git, &edited), fields(&edited, &git));
+    joined[0].conceal(&DigestKey::new(&[1; 32]));
+    assert!(joined[0].is_live_in(&edited) && joined[0].is_reverted_in(&git));
+    assert!(!joined[0].is_interrupted_before(&undo[0]));
+
+    EditedField::join(&mut joined, undo);
+    assert!(joined[0].is_undone());
 }
 
 #[test]

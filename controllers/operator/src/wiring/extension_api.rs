@@ -120,7 +120,8 @@ impl ExtensionApi {
             Arc::clone(&certificate),
         );
         api.spawn_until_stop(|stop| certificates::reload("api", served, issued, stop));
-        let replicas = advertised.map(|own| replicas(own, Arc::clone(&certificate)));
+        let replicas = advertised
+            .map(|own| replicas(own, Arc::clone(&certificate), backend.keep_live.clone()));
         let server = api.server(client.clone(), backend, certificate);
         api.spawn_until_stop(|stop| Arc::clone(&server).serve(bound.into_listener(), stop));
         api.server = Some(Arc::clone(&server));
@@ -341,13 +342,18 @@ fn certificate_keeper(
     CertificateKeeper::new(client, secret, mode)
 }
 
-fn replicas(own: SocketAddr, certificate: Arc<ServingCertificate>) -> Replicas {
+fn replicas(
+    own: SocketAddr,
+    certificate: Arc<ServingCertificate>,
+    keep_live: applier::keep_live::KeepLive,
+) -> Replicas {
     Replicas {
         own,
         probe: Box::new(move |address| {
             let certificate = Arc::clone(&certificate);
             Box::pin(async move { aggregation::replica::is_ready(address, &certificate).await })
         }),
+        report_earlier: Box::new(move |is_ready| keep_live.note_earlier_replica(is_ready)),
     }
 }
 

@@ -290,12 +290,12 @@ fn journal(observed: &Observed, set: &mut ConditionSet) {
         (Some(JournalState::Healthy | JournalState::Unkeyed), Some(Err(problem))) => (
             ConditionStatus::False,
             Reason::SecretMalformed,
-            format!("changes of sensitive objects are not kept: {problem}"),
+            format!("changes of sensitive objects are not kept, nor are edits with a credential, and other edits are not encrypted: {problem}"),
         ),
         (Some(JournalState::Unkeyed), _) => (
             ConditionStatus::False,
             Reason::SecretMalformed,
-            "changes of sensitive objects are not kept until the branch writer has their key"
+            "changes of sensitive objects and edits with a credential are not kept until the branch writer has their key"
                 .to_owned(),
         ),
         (Some(JournalState::Healthy), _) => (

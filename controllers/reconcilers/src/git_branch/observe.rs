@@ -139,7 +139,7 @@ pub(super) fn is_read_only(context: &Context, observed: &Observed, memory: &Memo
             .all(|target| target.spec.suspend == Some(true))
 }
 
-/// Gets the key that encrypts sensitive journal content. The branch is mirrored even without it.
+/// Gets the key that encrypts the journal. The branch is mirrored even without it.
 pub(super) async fn journal_key(
     context: &Context,
     claim: &ClaimState,

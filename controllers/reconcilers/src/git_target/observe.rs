@@ -212,6 +212,10 @@ pub(super) fn clients(context: &Context, observed: &Observed) -> Clients {
     Clients {
         source: client(observed.subject.provider_key.clone()),
         claimed: client(claim.and_then(Claim::provider)),
+        are_remote: claim
+            .and_then(Claim::provider)
+            .or(applications::hub_of(&observed.subject.object))
+            .is_some_and(|provider| Some(provider) != observed.subject.provider_key),
         of_appliers: client(
             applications::hub_of(&observed.subject.object)
                 .or(observed.subject.provider_key.clone()),

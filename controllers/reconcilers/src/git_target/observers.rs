@@ -42,6 +42,10 @@ impl Appliers for Lookup {
         self.0.known_role(owner)
     }
 
+    fn are_remote(&self) -> bool {
+        self.0.are_appliers_remote()
+    }
+
     fn secrets(&self) -> ReadSecrets {
         let reader = Arc::clone(&self.0.secrets);
         Arc::new(move |owner, since| {

@@ -55,21 +55,6 @@ pub(crate) trait Site {
     fn search_files(&self, scanner: &LeakScanner);
 }
 
-/// The journal has an edit, with its object's values, until the cycle of its push has ended.
-pub(crate) fn wait_until_nothing_is_pending(data_folder: &std::path::Path) {
-    wait::until_ok("an empty journal", wait::GENEROUS, || {
-        for journal in std::fs::read_dir(data_folder.join("journals"))? {
-            let bytes = std::fs::read(journal?.path()).unwrap_or_default();
-            ensure!(
-                !String::from_utf8_lossy(&bytes).contains("Upsert"),
-                "an edit is pending"
-            );
-        }
-        Ok(())
-    })
-    .unwrap();
-}
-
 #[derive(Debug, Clone, Copy)]
 enum Step {
     Overwrite,

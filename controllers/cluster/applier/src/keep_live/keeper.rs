@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use applier_api::client::Api;
-use model::{ApplierOwner, TargetKey};
+use model::{ApplierOwner, RefusalCode, TargetKey};
 use status_store::change_log::{ChangeLog, Liveness, News, Row, RowKey, WRITER_STOPPED};
 use status_store::{ChangeState, ChangeSubject};
 use tokio::sync::mpsc;
@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::jobs::Jobs;
-use super::protections::{Change, Effect, Encoded, FetchOrder, Job, Listing, Outcome};
+use super::protections::{Change, Effect, FetchOrder, Job, Listing, Outcome, Snapshot};
 use super::{KeepLive, State, Store};
 use crate::Host;
 
@@ -42,7 +42,7 @@ pub struct Keeper {
     /// What was last written to the change log.
     liveness: BTreeMap<(TargetKey, RowKey), Option<Liveness>>,
     /// What the store is known to have. A new one counts as empty, so that an idle operator writes none.
-    saved: Option<Encoded>,
+    saved: Option<Snapshot>,
     /// `None` while a write runs.
     save_due: Option<Instant>,
     rights_due: Instant,
@@ -51,7 +51,7 @@ pub struct Keeper {
 /// The end of a job.
 enum Done {
     Fetch(FetchKey),
-    Save(Encoded, Result<(), String>),
+    Save(Snapshot, Result<usize, String>),
     Other,
 }
 
@@ -89,7 +89,11 @@ impl Keeper {
         }
         let state = self.handle.state();
         self.handle.publish(&state);
-        self.saved = Some(state.protections.encode());
+        // The last leader may have stored values that no replica needs any more.
+        self.saved = state
+            .protections
+            .is_idle()
+            .then(|| self.handle.snapshot(&state));
     }
 
     /// Runs until the branch writers have stopped. Then it asks for their last commits, and stores what is left.
@@ -125,9 +129,9 @@ impl Keeper {
         };
         let _unfinished = timeout(STOP_TIMEOUT, last_requests).await;
         self.running.shutdown().await;
-        let encoded = self.handle.state().protections.encode();
-        if self.saved.as_ref() != Some(&encoded)
-            && let Err(error) = self.store.save(encoded.bytes).await
+        let snapshot = self.handle.snapshot(&self.handle.state());
+        if self.saved.as_ref() != Some(&snapshot)
+            && let Err(error) = self.store.save(&snapshot).await
         {
             tracing::warn!("the next leader may let the latest edits be reverted: {error}");
         }
@@ -212,21 +216,21 @@ impl Keeper {
     }
 
     fn is_saved(&self, state: &State) -> bool {
-        self.saved.as_ref() == Some(&state.protections.encode())
+        self.saved.as_ref() == Some(&self.handle.snapshot(state))
     }
 
     fn start_save(&mut self) {
         if self.save_due.is_none_or(|due| Instant::now() < due) {
             return;
         }
-        let encoded = self.handle.state().protections.encode();
+        let snapshot = self.handle.snapshot(&self.handle.state());
         self.save_due = Some(Instant::now() + SAVE_INTERVAL);
-        if self.saved.as_ref() != Some(&encoded) {
+        if self.saved.as_ref() != Some(&snapshot) {
             (self.save_due, self.saved) = (None, None);
             let store = self.store.clone();
             self.running.spawn(async move {
-                let result = store.save(encoded.bytes.clone()).await;
-                Done::Save(encoded, result)
+                let result = store.save(&snapshot).await;
+                Done::Save(snapshot, result)
             });
         }
     }
@@ -238,7 +242,7 @@ impl Keeper {
                     self.start_fetch(key, order);
                 }
             }
-            Ok(Done::Save(encoded, result)) => self.finish_save(encoded, result).await,
+            Ok(Done::Save(snapshot, result)) => self.finish_save(snapshot, result).await,
             Ok(Done::Other) => {}
             Err(_) => {
                 tracing::error!(
@@ -250,14 +254,14 @@ impl Keeper {
         }
     }
 
-    async fn finish_save(&mut self, encoded: Encoded, result: Result<(), String>) {
-        let error = match (&result, encoded.left_out) {
-            (Err(error), _) => Some(error.clone()),
-            (Ok(()), 0) => None,
-            (Ok(()), _) => Some("they do not all fit into the Secret that stores them".to_owned()),
+    async fn finish_save(&mut self, snapshot: Snapshot, result: Result<usize, String>) {
+        let error = match &result {
+            Err(error) => Some(error.clone()),
+            Ok(0) => None,
+            Ok(_) => Some("they do not all fit into the Secret that stores them".to_owned()),
         };
         self.save_due = Some(Instant::now() + SAVE_INTERVAL);
-        self.saved = result.ok().map(|()| encoded);
+        self.saved = result.ok().map(|_| snapshot);
 
         let targets = {
             let mut state = self.handle.state();
@@ -319,6 +323,12 @@ fn change_of(row: &Row) -> Option<Change> {
         (ChangeState::Ignored, _) => Outcome::Ignored,
         (ChangeState::NotWritten { cause, .. }, _) if cause.reason == WRITER_STOPPED => {
             Outcome::Interrupted
+        }
+        // It may have reverted an edit, as any write of an applier.
+        (ChangeState::NotWritten { cause, .. }, _)
+            if cause.reason == RefusalCode::WrittenAsApplier.as_str() =>
+        {
+            Outcome::Ignored
         }
         (ChangeState::Unchanged, _) => Outcome::Unchanged,
         (_, None) => Outcome::Refused,

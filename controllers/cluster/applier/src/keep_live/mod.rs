@@ -4,6 +4,7 @@
 //! which need their answers at once, and the reconciler. The [`Keeper`] feeds in the branch writers' reports, has
 //! `jobs` carry out the effects, and writes the [`Store`].
 
+mod earlier_replicas;
 mod jobs;
 mod keeper;
 mod metrics;
@@ -21,13 +22,14 @@ use serde_json::Value;
 use tokio::sync::{Notify, watch};
 use writer::Clock;
 
+use self::earlier_replicas::EarlierReplicas;
 pub use self::keeper::Keeper;
 use self::metrics::Counted;
 pub use self::metrics::Metrics;
 pub use self::permission::{Rights, RoleLookup, Settings};
-use self::protections::Protections;
 pub use self::protections::{Hold, Review};
-pub use self::store::Store;
+use self::protections::{Protections, Snapshot};
+pub use self::store::{ReadKey, Store};
 
 /// The protections of this process. Cheap to clone.
 #[derive(Clone)]
@@ -49,6 +51,7 @@ struct State {
     /// `None` until they are checked.
     rights: Option<Rights>,
     store_error: Option<String>,
+    earlier_replicas: EarlierReplicas,
 }
 
 struct Target {
@@ -205,6 +208,17 @@ impl KeepLive {
         }
         self.0.changed.notify_one();
         Some(object)
+    }
+
+    /// Records whether a replica of a release runs that cannot read digests. It gets the values for that long.
+    pub fn note_earlier_replica(&self, is_running: bool) {
+        self.state().earlier_replicas.is_listed = Some(is_running);
+        self.0.changed.notify_one();
+    }
+
+    fn snapshot(&self, state: &State) -> Snapshot {
+        let has_earlier_replica = state.earlier_replicas.may_run(self.now());
+        state.protections.snapshot(has_earlier_replica)
     }
 
     fn publish(&self, state: &State) {

@@ -52,6 +52,8 @@ pub struct Clients {
     pub source: Option<kube::Client>,
     /// The cluster of the claim's applier.
     pub claimed: Option<kube::Client>,
+    /// Whether the appliers run in another cluster than the source.
+    pub are_remote: bool,
     /// The cluster of the appliers of `spec.appliers`.
     pub of_appliers: Option<kube::Client>,
     /// Whether the claim's KubeProvider does not allow it to read its applier.
@@ -235,6 +237,10 @@ impl Handle {
     /// Returns the last known role of an applier.
     pub fn known_role(&self, owner: &ApplierOwner) -> Option<ApplierRole> {
         self.state.borrow().role(owner)
+    }
+
+    pub fn are_appliers_remote(&self) -> bool {
+        self.state.borrow().clients.are_remote
     }
 
     /// Returns the role of an applier, once the target is mirrored accordingly by a watch in this mode.

@@ -3,7 +3,8 @@
 //! The stored request is among the candidates unless its review was lost. So candidates of one user name that user, and
 //! nobody is named for a while after any sign of a lost review.
 
-use model::{Identity, Millis, ServedType};
+use model::capture::Sender;
+use model::{Author, Identity, Millis, ServedType};
 use serde_json::Value;
 
 use super::attempts::{Attempts, Entry, Eviction, Limits};
@@ -115,15 +116,48 @@ impl Matcher {
         {
             return Verdict::Ambiguous;
         }
-        let is_entry = matches!(change.kind, ChangeKind::Entered(_));
-        let mut candidates: Vec<&Entry> = (self.attempts.about(&change.uid))
-            .filter(|entry| is_entry || entry.attempt.old_version == change.old_version)
-            .collect();
-        if candidates.is_empty() && !change.may_be_unreviewed && !change.is_recovered {
+        let is_unreviewed = self.candidates(change).next().is_none();
+        if is_unreviewed && !change.may_be_unreviewed && !change.is_recovered {
             self.pause(seen_at);
             return Verdict::Absent;
         }
-        candidates.retain(|entry| fits(&entry.attempt, change, served));
+        self.verdict(served, change, seen_at)
+    }
+
+    /// Returns who sent a change, as far as the reviews so far show. It settles nothing, and takes no missing review
+    /// for a lost one.
+    pub(super) fn sender(
+        &self,
+        served: &ServedType,
+        change: &Change,
+        seen_at: Millis,
+    ) -> Option<Sender> {
+        let Verdict::Named(user) = self.verdict(served, change, seen_at) else {
+            return None;
+        };
+        let newest = self.fitting(served, change).pop()?;
+        Some(Sender {
+            author: Author::Actor(user),
+            field_manager: newest.attempt.manager.clone(),
+        })
+    }
+
+    /// Returns the attempts to replace the version that the change has replaced, oldest first.
+    fn candidates(&self, change: &Change) -> impl Iterator<Item = &Entry> {
+        let is_entry = matches!(change.kind, ChangeKind::Entered(_));
+        let attempts = self.attempts.about(&change.uid);
+        attempts.filter(move |entry| is_entry || entry.attempt.old_version == change.old_version)
+    }
+
+    fn fitting(&self, served: &ServedType, change: &Change) -> Vec<&Entry> {
+        let candidates = self.candidates(change);
+        candidates
+            .filter(|entry| fits(&entry.attempt, change, served))
+            .collect()
+    }
+
+    fn verdict(&self, served: &ServedType, change: &Change, seen_at: Millis) -> Verdict {
+        let candidates = self.fitting(served, change);
         let Some(newest) = candidates.last() else {
             return Verdict::Absent;
         };

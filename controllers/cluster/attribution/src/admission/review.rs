@@ -23,6 +23,8 @@ pub(super) struct Attempt {
     /// The new labels of an update that changes them, as JSON; `None` also if they are too large to keep.
     pub(super) labels: Option<String>,
     pub(super) user: Identity,
+    /// The field manager, if the request names one.
+    pub(super) manager: String,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -172,6 +174,10 @@ impl Request {
             user: self
                 .user(mapping)
                 .ok_or(MalformedReview("request.userInfo"))?,
+            manager: self.options["fieldManager"]
+                .as_str()
+                .and_then(|manager| bounded(manager.to_owned()))
+                .unwrap_or_default(),
         };
         let is_definition =
             group == "apiextensions.k8s.io" && resource == "customresourcedefinitions";

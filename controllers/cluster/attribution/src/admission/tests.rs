@@ -132,6 +132,27 @@ impl Fixture {
 }
 
 #[test]
+fn the_sender_is_known_at_once_and_a_missing_review_pauses_nothing() {
+    let mut fixture = Fixture::new(64);
+    let unreviewed = fixture
+        .observe(EventType::Modified, &widget(2, "green"))
+        .unwrap();
+    assert_eq!(fixture.matcher.sender(&served(), &unreviewed, 0), None);
+
+    let edit = request("alice", &widget(2, "green"), &widget(2, "blue"));
+    fixture.review(&with(edit, "options.fieldManager", json!("helm")));
+    let change = fixture
+        .observe(EventType::Modified, &widget(3, "blue"))
+        .unwrap();
+    let sender = fixture.matcher.sender(&served(), &change, 0).unwrap();
+    assert_eq!(
+        sender.author,
+        model::Author::Actor(Identity::named("alice"))
+    );
+    assert_eq!(sender.field_manager, "helm");
+}
+
+#[test]
 fn only_an_attempt_that_fits_contradicts_the_author() {
     let red = widget(1, "red");
     let equal = request("alice", &red, &widget(1, "1"));

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use model::capture::Sender;
 use model::{Author, Collection, Selector, ServedType};
 use tokio::time::{Instant, sleep_until, timeout};
 
@@ -90,6 +91,11 @@ impl AdmissionWatch {
             Verdict::Paused => (Author::Unresolved, "paused"),
         };
         Resolution { author, tier }
+    }
+
+    pub(crate) fn sender(&self, served: &ServedType, change: &Change) -> Option<Sender> {
+        let seen_at = millis(self.source.0.started.elapsed());
+        self.source.matcher().sender(served, change, seen_at)
     }
 
     fn rule(&self) -> Option<Rule> {

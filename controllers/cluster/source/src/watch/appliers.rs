@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{ApplierOwner, ApplierRole, Change, Delivery, DesiredObject, Writer};
+use attribution::Query;
+use model::{ApplierOwner, ApplierRole, Author, Change, Delivery, DesiredObject, Writer};
 
 use super::connection::CollectionApi;
 use super::replay::ObjectSet;
@@ -50,6 +51,23 @@ impl<A: CollectionApi> CollectionWatch<A> {
             Change::Upsert { .. } | Change::Remove { .. } => {}
         }
         Ok(())
+    }
+
+    /// Returns the person behind a change that the field managers give to the applier, so that it is reported to her.
+    pub(super) fn person_behind(
+        &self,
+        delivery: &Delivery,
+        query: Option<&Query>,
+    ) -> Option<Author> {
+        if delivery.writer != Writer::Applier || matches!(delivery.change, Change::Remove { .. }) {
+            return None;
+        }
+        let sender = self.author.sender(query?)?;
+        let lookup = self.appliers.lookup.as_ref();
+        let is_remote = lookup.is_some_and(|lookup| lookup.0.are_remote());
+        sender
+            .is_person(delivery.applier(), is_remote)
+            .then_some(sender.author)
     }
 
     pub(super) async fn mark_if_other(&self, object: &mut Arc<DesiredObject>) -> Flow {

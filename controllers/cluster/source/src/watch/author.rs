@@ -78,6 +78,14 @@ impl AuthorResolver {
             .map(Query::recovered)
     }
 
+    /// Returns who sent a change, if that is known without waiting.
+    pub(super) fn sender(&self, query: &Query) -> Option<model::capture::Sender> {
+        match self {
+            Self::Attributed(resolver) => resolver.sender(query),
+            Self::Operator => None,
+        }
+    }
+
     /// Starts the lookup; `None` when attribution is off. A cancelled lookup ends at once.
     pub(super) fn look_up(
         &self,

@@ -110,9 +110,14 @@ impl<A: CollectionApi> CollectionWatch<A> {
         let ticket = pipeline.unaccepted.insert(&delivery.change, Instant::now());
         self.publish_cursor(pipeline);
         Box::pin(self.mark_other_applier(&mut delivery)).await?;
+        let person = self.person_behind(&delivery, query.as_ref());
         // The applier's writes are not committed, so they wait for no author.
         let query = query.filter(|_| delivery.writer != Writer::Applier);
-        let Some(author) = self.author.look_up(query, &self.cancel) else {
+        let author = match person {
+            Some(person) => Some(std::future::ready(person).boxed()),
+            None => self.author.look_up(query, &self.cancel),
+        };
+        let Some(author) = author else {
             return self.send(pipeline, (delivery, ticket)).await;
         };
         pipeline.held.push(delivery, ticket, author);

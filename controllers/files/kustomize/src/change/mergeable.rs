@@ -244,6 +244,22 @@ pub(super) fn drops_items(object: &Node, rest: &[Delta<'_>]) -> bool {
     })
 }
 
+/// Whether a list at or below a path repeats a merge key, so that any merge would drop one of its items.
+pub(super) fn has_repeated_keys(object: &Node, way: &[Step]) -> bool {
+    let has_them_in = |step: Step| has_repeated_keys(object, &[way, &[step]].concat());
+    match below(object, way).map(|node| &node.content) {
+        Some(Content::Mapping(fields)) => fields.keys().cloned().map(Step::Key).any(has_them_in),
+        Some(Content::Sequence(items)) => keys_of(object, way).is_some_and(|keys| {
+            let key_of = |item: &Node| {
+                Vec::from_iter(keys.iter().map(|key| item.get(key).map(Node::to_value)))
+            };
+            let all = Vec::from_iter(items.iter().map(key_of));
+            (0..all.len()).any(|at| all[..at].contains(&all[at]) || has_them_in(Step::Item(at)))
+        }),
+        Some(Content::Scalar(_)) | None => false,
+    }
+}
+
 /// An operation appends without an index, while a merge would have to name every other container.
 fn appends_containers(delta: &Delta<'_>) -> bool {
     is_containers(&delta.way) && only_appends(delta)

@@ -23,6 +23,7 @@ mod outcome;
 mod overrides;
 mod pauses;
 mod permit;
+mod persons;
 mod prune_limit;
 mod recovery;
 mod refused;

@@ -110,6 +110,7 @@ impl BranchState {
             }
             Decision::Ignore => {}
         }
+        let unreported = super::persons::outcome_of_withheld(&change);
         let mut withheld = change
             .withheld
             .map(|cause| entries::withheld_removal(now, delivery, &cause));
@@ -127,7 +128,7 @@ impl BranchState {
         }
         let outcome = withheld
             .as_ref()
-            .map_or(Outcome::NotAnEdit, |it| Outcome::refused(&it.refusal));
+            .map_or(unreported, |it| Outcome::refused(&it.refusal));
         self.settle_unwritten(&change.accepted, &outcome);
         if let Some((target, entry)) = self.targets.get_mut(key).zip(withheld)
             && !(entry.is_deletion && target.config.prune == manifests::PruneMode::Never)

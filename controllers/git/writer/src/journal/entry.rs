@@ -1,11 +1,14 @@
 //! Encoding and decoding of journal records.
 //!
-//! A change of a sensitive object is encrypted as a whole, including its digests; only its number is in plain text. A
+//! A change of a sensitive object is encrypted as a whole, including its digests; only its number is in plain text. So
+//! is every change in a folder that people own, because only its plan can find a secret that was pasted into it. A
 //! delete carries no content and is written like any other record.
 
+use manifests::text_check::passwords;
 use model::{Change, Delivery};
 use rand::Rng as _;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use writer_state::save::AcceptedSave;
 
 use super::{
@@ -55,19 +58,34 @@ pub(super) fn accepted(
     write: &RecoveredDelivery,
     key: Option<&JournalKey>,
 ) -> Option<EncodedRecord> {
-    if !holds_secrets(&write.delivery) {
-        return Some(plain(ACCEPTED, write));
+    match key {
+        Some(key) if may_hold_secrets(&write.delivery) => Some(encrypted(write, key)),
+        None if has_known_secret(&write.delivery) => None,
+        _ => Some(plain(ACCEPTED, write)),
     }
-    let key = key?;
+}
+
+/// Returns a loaded record, encrypted if an earlier release or a process without the key has left it in plain text.
+pub(super) fn protected(
+    record: EncodedRecord,
+    write: &RecoveredDelivery,
+    key: Option<&JournalKey>,
+) -> EncodedRecord {
+    let is_exposed = record.first() == Some(&ACCEPTED) && may_hold_secrets(&write.delivery);
+    match key {
+        Some(key) if is_exposed => encrypted(write, key),
+        _ => record,
+    }
+}
+
+fn encrypted(write: &RecoveredDelivery, key: &JournalKey) -> EncodedRecord {
     let plaintext = zeroize::Zeroizing::new(json(write));
     let number = write.number.0.to_le_bytes();
     let mut random = |bytes: &mut [u8]| rand::rng().fill_bytes(bytes);
     let encrypted = key.encrypt(&plaintext, &number, &mut random);
-    Some(
-        [&[ACCEPTED_ENCRYPTED], number.as_slice(), &encrypted]
-            .concat()
-            .into(),
-    )
+    [&[ACCEPTED_ENCRYPTED], number.as_slice(), &encrypted]
+        .concat()
+        .into()
 }
 
 pub(super) fn save(save: &AcceptedSave) -> EncodedRecord {
@@ -113,11 +131,25 @@ fn unlock(bytes: &[u8], key: Option<&JournalKey>) -> Option<Record> {
     Some(read.map_or(Record::Locked(number), Record::Accepted))
 }
 
-fn holds_secrets(delivery: &Delivery) -> bool {
+fn may_hold_secrets(delivery: &Delivery) -> bool {
     match &delivery.change {
-        Change::Upsert { object, .. } => object.is_sensitive(),
+        Change::Upsert { object, .. } => {
+            object.is_sensitive() || delivery.is_upsert_in_owned_folder()
+        }
         Change::Remove { .. } => false,
     }
+}
+
+/// Returns whether it is better to risk the change than to store it in plain text.
+fn has_known_secret(delivery: &Delivery) -> bool {
+    let Change::Upsert { object, .. } = &delivery.change else {
+        return false;
+    };
+    let has_credential = |state: Value| passwords::is_added(&Value::Null, &state);
+    object.is_sensitive()
+        || (delivery.is_upsert_in_owned_folder()
+            && (has_credential(object.value_with_withheld())
+                || has_credential(object.before().value_with_withheld())))
 }
 
 fn json(value: &impl Serialize) -> Vec<u8> {

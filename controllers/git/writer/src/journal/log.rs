@@ -49,7 +49,7 @@ struct State {
     /// The same pushes, decoded.
     sent: BTreeMap<RecordId, Sent>,
     last_sent: u64,
-    /// Unsettled changes of sensitive objects, which become records once there is a key.
+    /// Unsettled changes with secrets, which become records once there is a key.
     unkeyed: BTreeMap<DeliveryNumber, RecoveredDelivery>,
     /// The difference since the last update.
     added: BTreeSet<RecordId>,
@@ -151,7 +151,9 @@ impl Log {
     pub(super) fn load(&self, records: Vec<EncodedRecord>) -> Recovered {
         let mut state = self.state();
         let is_empty = records.is_empty();
-        let mut stored = Stored::decode(records, state.key.now().as_ref().as_ref());
+        let key = state.key.now();
+        let key = key.as_ref().as_ref();
+        let mut stored = Stored::decode(records, key);
         let mut recovered = Recovered {
             next: stored.next.max(DeliveryNumber(1)),
             ..Recovered::default()
@@ -166,13 +168,16 @@ impl Log {
             return recovered;
         }
         recovered.losses = std::mem::take(&mut stored.losses);
-        for (number, (decoded, record)) in stored.writes {
+        for (number, (decoded, mut record)) in stored.writes {
             match decoded {
-                Record::Accepted(delivery) => recovered.deliveries.push(*delivery),
+                Record::Accepted(delivery) => {
+                    record = entry::protected(record, &delivery, key);
+                    recovered.deliveries.push(*delivery);
+                }
                 Record::Save(save) => recovered.saves.push(save),
                 _ => {
                     recovered.losses.push(format!(
-                        "write {} of a sensitive object cannot be decrypted; a resync restores its state without its author",
+                        "write {} cannot be decrypted; a resync restores its state without its author",
                         number.0
                     ));
                     continue;

@@ -6,7 +6,7 @@
 //!
 //! The [`Log`] is in memory, sees every [`Entry`] and cannot fail. A [`Store`] is a copy of it, in a
 //! [`file`](mod@file) or [`external`], for all replicas. [`Journal::flush`] sends the store the next numbered [`Update`],
-//! and rewrites a store that does not have the previous one. `entry` encodes records and encrypts sensitive content;
+//! and rewrites a store that does not have the previous one. `entry` encodes records and encrypts what may be secret;
 //! `frame` delimits them in a file. A [`Backup`] copies the files for the next leader.
 
 mod backup;

@@ -41,7 +41,8 @@ impl Disk {
             repository: identity().repository,
             branch: identity().branch,
         };
-        let key = status_store::Publisher::new(None).reader();
+        let key = sops::FingerprintKey::new(&[1; sops::FingerprintKey::BYTES]).unwrap();
+        let key = status_store::Publisher::new(Some(sops::JournalKey::derive(&key))).reader();
         let mut journal = Journal::new(owner, key, Box::new(self.clone()));
 
         let recovered = journal.recover();

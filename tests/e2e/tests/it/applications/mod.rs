@@ -12,6 +12,7 @@ mod left_out;
 mod no_folder;
 mod outage;
 pub(crate) mod recorded;
+mod repeated;
 mod rollback;
 mod two_targets;
 mod warnings;

@@ -176,8 +176,6 @@ impl Site for Applied {
     }
 
     fn search_files(&self, scanner: &LeakScanner) {
-        let data_folder = self.0.suite.env().data_folder();
-        planted::wait_until_nothing_is_pending(&data_folder);
         scanner.check_objects(self.0.repository.path());
         scanner.check_folder(self.0.suite.env().logs());
     }

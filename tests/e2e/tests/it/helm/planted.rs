@@ -83,7 +83,6 @@ impl Site for PlainHelm {
     }
 
     fn search_files(&self, scanner: &LeakScanner) {
-        planted::wait_until_nothing_is_pending(&self.env.data_folder());
         scanner.check_objects(self.env.repository.path());
         scanner.check_folder(self.env.logs());
     }

@@ -2,6 +2,7 @@
 
 mod certificates;
 mod deployment;
+mod protections;
 mod replacement;
 mod service;
 mod suite_replicas;

@@ -1,6 +1,10 @@
 //! The Pod of a first installation is killed and deleted. Each process has a data directory of its own.
 
+use std::path::Path;
+
 use anyhow::{Result, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use e2e::env::{OPERATOR_NAMESPACE, REPOSITORY};
 use e2e::operator;
 use testkit::{Process, Workbench, ports, wait};
@@ -15,19 +19,23 @@ const STATUS: &str = "kubectl reverser status -n shop";
 const JOURNAL: &str = "secret/gitops-reverser-journal-0 -n gitops-reverser";
 const CONDITION: &str = r#"kubectl get gitbranches -A -o jsonpath='{.items[0].status.conditions[?(@.type=="JournalWritten")]}'"#;
 
-struct Site {
-    company: Company,
-    service: Service,
+pub(super) struct Site {
+    pub(super) company: Company,
+    pub(super) service: Service,
 }
 
-struct Pod {
+pub(super) struct Pod {
     process: Process,
-    port: u16,
+    pub(super) port: u16,
     _workbench: Workbench,
 }
 
 impl Site {
-    fn start_pod(&self, name: &str) -> Result<Pod> {
+    pub(super) fn start_pod(&self, name: &str) -> Result<Pod> {
+        self.start_program(&operator::program()?, name)
+    }
+
+    pub(super) fn start_program(&self, program: &Path, name: &str) -> Result<Pod> {
         let (env, workbench) = (&self.company.env, Workbench::new(name)?);
         let (port, health) = (ports::free()?, ports::free()?);
         let mut chart = env.chart.clone();
@@ -42,7 +50,7 @@ impl Site {
             "--successor-timeout=2m".to_owned(),
         ];
         let process = operator::start(
-            &operator::program()?,
+            program,
             name,
             &workbench,
             &chart,
@@ -61,16 +69,29 @@ impl Site {
         })
     }
 
-    fn kill(&self, mut pod: Pod) {
+    pub(super) fn kill(&self, mut pod: Pod) {
         pod.process.kill();
         self.service.disconnect(pod.port);
     }
 
-    fn wait_for_journal(&self, text: &str) -> Result<()> {
+    fn journal(&self) -> Result<Vec<u8>> {
         let script = format!(
-            "kubectl get {JOURNAL} -o jsonpath={{.data.part}} | base64 -d | gunzip | tr -cd '[:print:]'"
+            "kubectl get {JOURNAL} -o jsonpath={{.data.part}} | base64 -d | gunzip | base64 -w0"
         );
-        self.company.wait_to_read(None, &script, text).map(drop)
+        Ok(STANDARD.decode(self.company.run(&script)?)?)
+    }
+
+    /// Waits until the journal's Secret has a pending change with this text.
+    pub(super) fn wait_for_journal(&self, text: &str) -> Result<()> {
+        let script = "kubectl get secret gitops-reverser-fingerprint-key -n gitops-reverser -o 'jsonpath={.data.*}'";
+        let key = sops::FingerprintKey::new(&STANDARD.decode(self.company.run(script)?)?).unwrap();
+        let key = sops::JournalKey::derive(&key);
+        wait::until_ok(format!("{text:?} in the journal"), wait::GENEROUS, || {
+            let journal = self.journal()?;
+            let mut changes = records(&journal).filter_map(|record| change_in(record, &key));
+            ensure!(changes.any(|change| String::from_utf8_lossy(&change).contains(text)));
+            Ok(())
+        })
     }
 
     fn a_kill_during_an_outage_loses_nothing(&self, first: Pod) -> Result<Pod> {
@@ -80,6 +101,7 @@ impl Site {
         company.run_as("ada", &format!("kubectl {}", recolor(2, "unpushed")))?;
         company.wait_to_read(ADA, STATUS, "cannot push at the moment")?;
         self.wait_for_journal("unpushed")?;
+        ensure!(!String::from_utf8_lossy(&self.journal()?).contains(r#""color":"unpushed""#));
         // Only the journal has it now.
         company.run(&format!(
             "kubectl {} --field-manager=kustomize-controller",
@@ -163,6 +185,25 @@ impl Site {
         company.wait_to_read(None, CONDITION, "are damaged")?;
         company.run_as("ada", &format!("kubectl {}", recolor(0, "stored-again")))?;
         self.wait_for_journal("stored-again")
+    }
+}
+
+/// Splits an archive, whose frames have a mark, a length, a checksum and the name of a journal before each record.
+fn records(mut archive: &[u8]) -> impl Iterator<Item = &[u8]> {
+    std::iter::from_fn(move || {
+        let length = u32::from_le_bytes(archive.get(4..8)?.try_into().ok()?);
+        let (frame, rest) = archive[12..].split_at(usize::try_from(length).ok()?);
+        archive = rest;
+        frame.splitn(2, |byte| *byte == b'\n').nth(1)
+    })
+}
+
+/// Returns the JSON of an accepted change, which is plain or encrypted.
+fn change_in(record: &[u8], key: &sops::JournalKey) -> Option<Vec<u8>> {
+    match record.split_first()? {
+        (2, plain) => Some(plain.to_vec()),
+        (3, body) => Some(key.open(&body[8..], &body[..8])?.to_vec()),
+        _ => None,
     }
 }
 

@@ -33,7 +33,7 @@ use self::fetches::fetch_orders;
 use self::object::{Object, SETTLE_TIME};
 
 pub(super) use self::edit::Listing;
-pub(super) use self::stored::Encoded;
+pub(super) use self::stored::{Snapshot, Stored};
 
 /// The shortest time between two reads of a pull request that kept writes cause.
 const REFRESH_INTERVAL: Millis = 5_000;

@@ -1,5 +1,8 @@
 //! Encodes the protections for the next process. This is a stored format.
+//!
+//! Version 2 has keyed digests in place of values. Version 1 has the values, and is all that earlier releases read.
 
+use model::keep_live::{DigestKey, EditedField};
 use model::{Millis, ResourceId, TargetKey};
 use serde::{Deserialize, Serialize};
 
@@ -7,17 +10,25 @@ use super::edit::Stage;
 use super::object::{Object, RECOVERY_TIMEOUT};
 use super::{Protections, Target};
 
-const VERSION: u32 = 1;
-/// The API server allows a Secret 1 MiB.
+const PLAIN_VERSION: u32 = 1;
+const DIGEST_VERSION: u32 = 2;
+/// For both versions together. The API server allows a Secret 1 MiB.
 const MAX_BYTES: usize = 900 << 10;
 
+/// The protections in one version. Not `Debug`, because an applier may have put a secret into an old value.
 #[derive(Serialize, Deserialize)]
-struct Stored {
+pub(in crate::keep_live) struct Stored {
     version: u32,
+    /// Identifies the key of the digests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    key: Option<String>,
+    /// Whether version 2 has objects that this lacks.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_partial: bool,
     objects: Vec<Entry>,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 struct Entry {
     target: TargetKey,
     timeout: Millis,
@@ -25,60 +36,44 @@ struct Entry {
     object: Object,
 }
 
-/// What is stored. Not `Debug`, because an applier may have put a secret into an old value.
-#[derive(PartialEq, Eq)]
+/// What has to be stored at one moment.
+#[derive(Clone)]
+pub(in crate::keep_live) struct Snapshot {
+    entries: Vec<Entry>,
+    /// Whether version 1 gets the objects too.
+    has_plain_copy: bool,
+}
+
+/// The two texts of the store.
 pub(in crate::keep_live) struct Encoded {
-    pub(in crate::keep_live) bytes: Vec<u8>,
+    pub(in crate::keep_live) digests: Vec<u8>,
+    /// It is written even without objects, or an earlier release would keep those that it read last.
+    pub(in crate::keep_live) plain: Vec<u8>,
     /// How many protected objects did not fit.
     pub(in crate::keep_live) left_out: usize,
 }
 
 impl Protections {
-    /// Leaves out the largest objects until the rest fits, so that one cannot crowd the others out.
-    pub(in crate::keep_live) fn encode(&self) -> Encoded {
+    pub(in crate::keep_live) fn snapshot(&self, has_earlier_replica: bool) -> Snapshot {
         let mut entries = Vec::new();
         for (key, target) in &self.targets {
             for (id, object) in target.objects.iter().filter(|(_, it)| outlasts_restart(it)) {
-                let entry = Entry {
+                entries.push(Entry {
                     target: key.clone(),
                     timeout: target.timeout,
                     id: id.clone(),
                     object: object.clone(),
-                };
-                entries.push((json(&entry).len() + 1, entry));
+                });
             }
         }
-        entries.sort_by_key(|(size, entry)| (!entry.object.is_protected(), *size));
-
-        let (mut objects, mut total, mut left_out) = (Vec::new(), 0, 0);
-        for (size, entry) in entries {
-            if total + size <= MAX_BYTES {
-                total += size;
-                objects.push(entry);
-            } else {
-                left_out += usize::from(entry.object.is_protected());
-            }
-        }
-        let stored = Stored {
-            version: VERSION,
-            objects,
-        };
-        Encoded {
-            bytes: json(&stored),
-            left_out,
+        Snapshot {
+            has_plain_copy: has_earlier_replica && !entries.is_empty(),
+            entries,
         }
     }
 
-    /// Replaces everything by what another process has stored. The error has no part of that.
-    pub(in crate::keep_live) fn restore(
-        &mut self,
-        now: Millis,
-        bytes: &[u8],
-    ) -> Result<(), &'static str> {
-        let stored = serde_json::from_slice::<Stored>(bytes).ok();
-        let stored = stored.filter(|stored| stored.version == VERSION);
-        let stored = stored.ok_or("it is damaged, or from a newer release")?;
-
+    /// Replaces everything by what another process has stored.
+    pub(in crate::keep_live) fn restore(&mut self, now: Millis, stored: Stored) {
         self.targets.clear();
         for mut entry in stored.objects {
             entry.object.restore(now);
@@ -89,7 +84,120 @@ impl Protections {
             });
             target.objects.insert(entry.id, entry.object);
         }
+    }
+}
+
+impl Snapshot {
+    /// Returns the texts without any object, which need no key, unless it has objects.
+    pub(in crate::keep_live) fn encode_if_empty(&self) -> Option<Encoded> {
+        self.entries.is_empty().then(|| Encoded {
+            digests: json(&Stored::empty(DIGEST_VERSION)),
+            plain: json(&Stored::empty(PLAIN_VERSION)),
+            left_out: 0,
+        })
+    }
+
+    /// Leaves out the largest objects until the rest fits, so that one cannot crowd the others out.
+    pub(in crate::keep_live) fn encode(&self, key: &DigestKey) -> Encoded {
+        let mut forms = Vec::from_iter(self.entries.iter().map(|entry| self.forms_of(entry, key)));
+        forms.sort_by_key(|form| (!form.digests.object.is_protected(), form.size));
+
+        let [mut digests, mut plain] = [DIGEST_VERSION, PLAIN_VERSION].map(Stored::empty);
+        let (mut total, mut left_out) = (0, 0);
+        for form in forms {
+            if total + form.size <= MAX_BYTES {
+                total += form.size;
+                digests.objects.push(form.digests);
+                plain.objects.extend(form.plain);
+            } else {
+                left_out += usize::from(form.digests.object.is_protected());
+            }
+        }
+        digests.key = Some(key.tag());
+        plain.is_partial = plain.objects.len() < digests.objects.len();
+        Encoded {
+            digests: json(&digests),
+            plain: json(&plain),
+            left_out,
+        }
+    }
+
+    fn forms_of(&self, entry: &Entry, key: &DigestKey) -> Forms {
+        let mut digests = entry.clone();
+        // An earlier release would take a restored digest for a value, and report its edit as reverted.
+        let has_values = digests.fields_mut().all(|field| !field.is_concealed());
+        digests.fields_mut().for_each(|field| field.conceal(key));
+
+        let plain = (self.has_plain_copy && has_values).then(|| entry.clone());
+        let both = std::iter::once(&digests).chain(&plain);
+        Forms {
+            size: both.map(|form| json(form).len() + 1).sum(),
+            digests,
+            plain,
+        }
+    }
+}
+
+impl PartialEq for Snapshot {
+    /// Compares only what is stored of the objects.
+    fn eq(&self, other: &Self) -> bool {
+        self.has_plain_copy == other.has_plain_copy && json(&self.entries) == json(&other.entries)
+    }
+}
+
+/// One object in each version.
+struct Forms {
+    digests: Entry,
+    plain: Option<Entry>,
+    size: usize,
+}
+
+impl Stored {
+    /// Reads version 1 if that has everything, so that its values can be passed on to an earlier release. The error
+    /// has no part of the texts.
+    pub(in crate::keep_live) fn decode(
+        plain: &[u8],
+        digests: Option<&[u8]>,
+    ) -> Result<Self, &'static str> {
+        let read = |bytes: &[u8], version: u32| {
+            let stored = serde_json::from_slice::<Self>(bytes).ok();
+            stored.filter(|stored| stored.version == version)
+        };
+        read(plain, PLAIN_VERSION)
+            .filter(|stored| !stored.is_partial)
+            .or_else(|| read(digests?, DIGEST_VERSION))
+            .ok_or("it is damaged, or from a newer release")
+    }
+
+    /// Returns whether it has to be [unlocked](Self::unlock) before it is restored.
+    pub(in crate::keep_live) fn needs_key(&self) -> bool {
+        self.key.is_some()
+    }
+
+    /// Gives the digests their key. With another one, every edit would seem to be reverted.
+    pub(in crate::keep_live) fn unlock(&mut self, key: &DigestKey) -> Result<(), &'static str> {
+        if self.key != Some(key.tag()) {
+            return Err("it was written with another fingerprint key");
+        }
+        let fields = self.objects.iter_mut().flat_map(Entry::fields_mut);
+        fields.for_each(|field| field.assume_concealed(key));
         Ok(())
+    }
+
+    fn empty(version: u32) -> Self {
+        Self {
+            version,
+            key: None,
+            is_partial: false,
+            objects: Vec::new(),
+        }
+    }
+}
+
+impl Entry {
+    fn fields_mut(&mut self) -> impl Iterator<Item = &mut EditedField> {
+        let edits = self.object.edits.iter_mut();
+        edits.flat_map(|edit| edit.fields.iter_mut().chain(&mut edit.lost))
     }
 }
 

@@ -8,7 +8,7 @@ use super::{
 use crate::change::delta::{Delta, Difference};
 use crate::change::merge_patch::{clear_other_sources, delete_appended, merge_into, rebase};
 use crate::change::mergeable::{
-    append_variables, appends_items, drops_items, mergeable, without_last_items,
+    append_variables, appends_items, drops_items, has_repeated_keys, mergeable, without_last_items,
     without_spoiled_lists,
 };
 use crate::change::operations::operations;
@@ -147,7 +147,10 @@ impl<'a> Author<'a> {
             return Ok(None);
         }
 
-        if self.scope.is_owned && appended.iter().any(|it| appends_items(stage.object(), it)) {
+        if self.scope.is_owned
+            && appended.iter().any(|it| appends_items(stage.object(), it))
+            && !has_repeated_keys(stage.object(), &[])
+        {
             merge.get_or_insert_with(|| merge_identity(&self.own.id));
         }
         if let Some(merge) = &mut merge {

@@ -25,3 +25,23 @@ one limit of a preset:
   files: {apps/values.yaml: "preset: true\n"}
   edit: {web/CONTAINER/resources/limits/memory: 1Gi}
   values: [resources]
+
+a variable beside a repeated one:
+  files: {apps/values.yaml: "extraEnv:\n  - {name: ZONE, value: north}\n  - {name: ZONE, value: south}\n"}
+  edit: {web/CONTAINER/env: [{name: ZONE, value: north}, {name: ZONE, value: south}, {name: TRACE, value: deep}]}
+  values: [extraEnv]
+
+the second occurrence of a variable:
+  files: {apps/values.yaml: "extraEnv:\n  - {name: ZONE, value: north}\n  - {name: ZONE, value: south}\n"}
+  edit: {web/CONTAINER/env/1/value: west}
+  values: [extraEnv]
+
+the removal of a repetition:
+  files: {apps/values.yaml: "extraEnv:\n  - {name: ZONE, value: north}\n  - {name: ZONE, value: south}\n"}
+  edit: {web/CONTAINER/env: [{name: ZONE, value: south}]}
+  values: [extraEnv]
+
+one more occurrence of a variable:
+  files: {apps/values.yaml: "extraEnv:\n  - {name: ZONE, value: north}\n"}
+  edit: {web/CONTAINER/env: [{name: ZONE, value: north}, {name: ZONE, value: south}]}
+  values: [extraEnv]

@@ -1,11 +1,12 @@
 //! The rules, on one ConfigMap with one key.
 
 mod helm_releases;
+mod stored;
 mod world;
 
 use applier_api::client::{APPLICATION, HELM_RELEASE, KUSTOMIZATION};
 use applier_api::run::{Failure, Objects};
-use model::keep_live::Requester;
+use model::keep_live::{DigestKey, Requester};
 use model::{FieldPath, Namespace, ObjectName, TypeId};
 use serde_json::json;
 use status_store::change_log::ProposalState;
@@ -14,8 +15,10 @@ pub(super) use self::world::World;
 use super::*;
 
 pub(super) const TIMEOUT: Millis = 600_000;
-/// What the release of this format has stored: an edit at each stage.
-const FORMAT_1: &str = include_str!("../../../../tests/fixtures/protections-1.json");
+
+fn key(byte: u8) -> DigestKey {
+    DigestKey::new(&[byte; 32])
+}
 
 pub(super) fn commit(number: u64) -> CommitId {
     CommitId::new(format!("{:040x}", number + 1)).unwrap()
@@ -335,30 +338,6 @@ fn many_edits_still_stand_against_the_first_value() {
         world.edit(&count.to_string());
     }
     assert_eq!(world.apply("old"), "99");
-    assert!(world.protections.encode().bytes.len() < 16 << 10);
-}
-
-#[test]
-fn format_1_is_read_whole() {
-    let mut world = World::beside_flux();
-    world
-        .protections
-        .restore(world.now, FORMAT_1.as_bytes())
-        .unwrap();
-    let mut stored: Value = serde_json::from_str(FORMAT_1).unwrap();
-    let edits = &mut stored["objects"][0]["object"]["edits"];
-    let until = world.now + object::RECOVERY_TIMEOUT;
-    edits[3]["stage"]["Pending"]["until"] = until.into();
-    edits[4]["stage"]["Reviewed"]["until"] = until.into();
-
-    let written: Value = serde_json::from_slice(&world.protections.encode().bytes).unwrap();
-    assert_eq!(written, stored);
-    world.value = "pending".to_owned();
-    assert_eq!(world.apply("old"), "pending");
-    assert!(
-        world
-            .protections
-            .restore(0, br#"{"version":2,"objects":[]}"#)
-            .is_err()
-    );
+    let encoded = world.protections.snapshot(false).encode(&key(1));
+    assert!(encoded.digests.len() < 16 << 10);
 }

@@ -235,11 +235,25 @@ impl World {
     }
 
     pub(in crate::keep_live::protections) fn restart(&mut self) {
-        let bytes = self.protections.encode().bytes;
+        let encoded = self.protections.snapshot(false).encode(&key(1));
         self.protections = Protections::default();
-        self.protections.restore(self.now, &bytes).unwrap();
+        self.restore(&encoded.plain, Some(&encoded.digests))
+            .unwrap();
         self.protections.configure(&target(), TIMEOUT);
         self.pass(1);
+    }
+
+    pub(super) fn restore(
+        &mut self,
+        plain: &[u8],
+        digests: Option<&[u8]>,
+    ) -> Result<(), &'static str> {
+        let mut stored = Stored::decode(plain, digests)?;
+        if stored.needs_key() {
+            stored.unlock(&key(1))?;
+        }
+        self.protections.restore(self.now, stored);
+        Ok(())
     }
 
     /// Returns whether each run that was requested since the last call is forced.
