@@ -1,10 +1,10 @@
 # The version is that of tools/toolchain/src/helm.rs. Go checks the sources against its checksum database.
-FROM docker.io/library/golang:1.26-bookworm AS build-helm
+FROM docker.io/library/golang:1.27-bookworm AS build-helm
 RUN CGO_ENABLED=0 go install -trimpath -ldflags='-s -w' helm.sh/helm/v4/cmd/helm@v4.2.0
 COPY image/licenses.sh /
 RUN /licenses.sh /licenses helm /go/bin/helm
 
-FROM docker.io/library/rust:1.95.0-bookworm AS build
+FROM docker.io/library/rust:1.100.1-bookworm AS build
 # Overrides rust-toolchain.toml, for whose linters rustup would need its download server.
 ENV RUSTUP_TOOLCHAIN=$RUST_VERSION
 WORKDIR /src

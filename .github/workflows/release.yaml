@@ -41,10 +41,10 @@ jobs:
         include:
           - platform: linux-amd64
             runner: ubuntu-24.04
-            container: docker.io/library/rust:1.95.0-bookworm
+            container: docker.io/library/rust:1.100.1-bookworm
           - platform: linux-arm64
             runner: ubuntu-24.04-arm
-            container: docker.io/library/rust:1.95.0-bookworm
+            container: docker.io/library/rust:1.100.1-bookworm
           - platform: macos-amd64
             runner: macos-15-intel
           - platform: macos-arm64
@@ -149,7 +149,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:

@@ -35,7 +35,7 @@ jobs:
       TOOLS_FROM_SOURCE: "1"
     # As root on Debian, xtask installs the packages that the tests need.
     container:
-      image: docker.io/library/rust:1.95.0-bookworm
+      image: docker.io/library/rust:1.100.1-bookworm
       # The capabilities let the tests create a network namespace for sops and Argo CD. A kubelet needs them all.
       options: --init --shm-size=1g ${{ matrix.command == 'test --suite node' && '--privileged' || '--cap-add=SYS_ADMIN --cap-add=NET_ADMIN' }}
       volumes:
@@ -58,7 +58,7 @@ jobs:
       - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
         id: go
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: Name the version of the tools
         id: version

@@ -215,7 +215,7 @@ pub fn is_usable(chain: &str, key: &Secret<String>) -> bool {
     let (Some(leaf), Ok(key)) = (first_certificate(chain), key) else {
         return false;
     };
-    let provider = rustls::crypto::ring::default_provider();
+    let provider = tls_provider::provider();
     rustls::sign::CertifiedKey::from_der(vec![leaf], key, &provider).is_ok()
 }
 

@@ -220,7 +220,7 @@ impl Revisions {
         let after = |last: u64| clock.max(last.saturating_add(1));
         let last = self
             .0
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, |last| Some(after(last)))
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, |last| Some(after(last)))
             .unwrap_or_else(|last| last);
         after(last)
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
 use futures::{Stream, StreamExt as _};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -72,7 +72,7 @@ impl ServingCertificate {
     /// # Errors
     /// Returns the part that cannot be used. The previous bundle then stays in use.
     pub fn install(&self, bundle: Bundle) -> Result<(), TlsError> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(tls_provider::provider());
         let chain = bundle.chain.certificates()?;
         let expiry = chain.first().and_then(expiry);
         let key = CertifiedKey::from_der(chain, bundle.key.private_key()?, &provider);

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use rustls::client::Resumption;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{
-    WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
-};
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{
@@ -62,7 +60,7 @@ impl ClientCertVerifier for AnyClientCertificate {
 
 /// Returns the configuration of a client that presents our own certificate and accepts no other.
 pub(crate) fn replica_config(own: Arc<CertifiedKey>) -> Result<ClientConfig, rustls::Error> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = Arc::new(tls_provider::provider());
     let verifier = SameCertificate {
         own: own.end_entity_cert()?.clone().into_owned(),
         algorithms: provider.signature_verification_algorithms,

@@ -50,7 +50,7 @@ fn answer(path: &str, request: &str) -> String {
 
 /// Starts a server. Returns its host and the requested paths, with `+` for a login.
 fn serve(answer: impl Fn(&str, &str) -> String + Send + 'static) -> (String, Receiver<String>) {
-    let _installed = rustls::crypto::ring::default_provider().install_default();
+    tls_provider::install();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let host = listener.local_addr().unwrap().to_string();
     let (log, requests) = std::sync::mpsc::channel();

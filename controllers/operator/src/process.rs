@@ -94,12 +94,7 @@ fn serve(settings: Settings) -> anyhow::Result<()> {
         namespace = %settings.identity.namespace,
         "starting"
     );
-    if rustls::crypto::ring::default_provider()
-        .install_default()
-        .is_err()
-    {
-        anyhow::bail!("another TLS crypto provider is already installed");
-    }
+    tls_provider::install();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads((cores / 2).clamp(1, WORKERS))

@@ -31,9 +31,7 @@ enum Step {
 
 /// Applies the CRDs of this build, and returns one line for each.
 pub(crate) fn run(kubeconfig: Option<&Path>) -> Result<String> {
-    rustls::crypto::ring::default_provider()
-        .install_default()
-        .map_err(|_| anyhow!("another TLS crypto provider is already installed"))?;
+    tls_provider::install();
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()?;

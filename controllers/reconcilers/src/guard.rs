@@ -194,7 +194,7 @@ mod tests {
             ])?;
         }
 
-        let _installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         tokio::runtime::Runtime::new()?.block_on(async {
             let client = client::own_client(Some(control_plane.admin().path())).await?;
             let requests = Api::<Lenient<CommitRequest>>::namespaced(client.clone(), "default");

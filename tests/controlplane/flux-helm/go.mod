@@ -1,6 +1,6 @@
 module controlplane/flux-helm
 
-go 1.26.2
+go 1.27.0
 
 replace github.com/opencontainers/go-digest => github.com/opencontainers/go-digest v1.0.1-0.20231025023718-d50d2fec9c98
 

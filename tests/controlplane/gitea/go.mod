@@ -1,6 +1,6 @@
 module controlplane/gitea
 
-go 1.26.2
+go 1.27.0
 
 replace github.com/jaytaylor/html2text => github.com/Necoro/html2text v0.0.0-20250804200300-7bf1ce1c7347
 

@@ -1,6 +1,6 @@
 module controlplane/kustomize
 
-go 1.26.0
+go 1.27.0
 
 tool sigs.k8s.io/kustomize/kustomize/v5
 

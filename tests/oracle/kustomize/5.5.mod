@@ -1,6 +1,6 @@
 module oracle/kustomize
 
-go 1.26.0
+go 1.27.0
 
 require (
 	k8s.io/kube-openapi v0.0.0-20231010175941-2dd684a91f00

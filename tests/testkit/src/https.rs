@@ -58,7 +58,7 @@ pub(crate) fn connector(authority: &str, keys: &CertifiedKey) -> Result<TlsConne
 pub(crate) fn client_config(authority: &str, keys: Option<&CertifiedKey>) -> Result<ClientConfig> {
     let mut roots = RootCertStore::empty();
     roots.add(CertificateDer::from_pem_slice(authority.as_bytes())?)?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_provider::provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots);

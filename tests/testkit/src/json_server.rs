@@ -58,7 +58,7 @@ pub(crate) fn loopback_acceptor(authority: &Authority) -> Result<TlsAcceptor> {
 }
 
 pub(crate) fn acceptor(keys: &CertifiedKey) -> Result<TlsAcceptor> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_provider::provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .with_no_client_auth()

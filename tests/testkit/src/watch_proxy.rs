@@ -42,7 +42,7 @@ impl WatchProxy {
         let mut roots = RootCertStore::empty();
         let trusted = control_plane.serving_authority();
         roots.add(CertificateDer::from_pem_slice(trusted.as_bytes())?)?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(tls_provider::provider());
         let client = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)

@@ -76,7 +76,7 @@ struct Pair {
 
 pub(crate) fn run(files: &[usize]) -> Result<()> {
     // It may be installed already.
-    drop(rustls::crypto::ring::default_provider().install_default());
+    tls_provider::install();
     let files = files.first().copied().unwrap_or(FILES);
     let fixture = Fixture::new(files)?;
     let mut pairs = [Transport::Http, Transport::Ssh, Transport::File]

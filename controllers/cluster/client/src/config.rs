@@ -211,7 +211,7 @@ mod tests {
     const CHILD: &str = "PROXY_TEST_CHILD";
 
     async fn print_client_results() {
-        let _installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let other = client(
             kubeconfig(SERVER, "token: t"),
             RateLimit::default(),
@@ -298,7 +298,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_invalid_kubeconfig_error_names_the_bad_field() {
-        let _installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         for (cluster, user, expected) in [
             (
                 format!("{SERVER}, certificate-authority-data: hunter2!"),

@@ -34,7 +34,7 @@ impl UserClient {
         context: Option<&str>,
         user: Option<(&str, &[String])>,
     ) -> Result<Self, String> {
-        let _already_installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let files = file.map_or_else(default_files, |file| vec![file.to_owned()]);
         let (mut config, proxy_url) = if files.is_empty() && context.is_none() {
             let missing = "none was found; pass --kubeconfig or set KUBECONFIG";

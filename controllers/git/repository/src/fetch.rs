@@ -6,7 +6,6 @@
 
 use std::io::Read as _;
 use std::num::NonZeroU32;
-use std::sync::atomic::AtomicBool;
 
 use gix::protocol::fetch::negotiate::{Action, Round, one_round};
 use gix::protocol::fetch::{Arguments, Context, Negotiate, Options, Response, Shallow, Tags};
@@ -158,7 +157,7 @@ fn run_protocol(
             written.map(|()| true)
         },
         Discard,
-        &AtomicBool::new(false),
+        &|| false,
         Context {
             handshake: &mut handshake,
             transport: &mut transport,
@@ -169,7 +168,9 @@ fn run_protocol(
             shallow_file: store.shallow_file(),
             shallow: &shallow,
             tags: Tags::None,
-            reject_shallow_remote: false,
+            shared_repository_permissions: Default::default(),
+            // The store is a cache, so it may be as shallow as the remote.
+            unrequested_shallow_updates: gix::protocol::fetch::UnrequestedShallowUpdates::Accept,
         },
     )?;
     Ok(())

@@ -167,7 +167,7 @@ impl Fixture {
 impl Operator {
     fn start(control_plane: &ControlPlane, data: &std::path::Path) -> Result<Self> {
         // A second test in this process finds it installed.
-        let _installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let runtime = Runtime::new()?;
         let stop = Stop::default();
         let (mut supervisor_tasks, mut reconciler_tasks) = (JoinSet::new(), JoinSet::new());

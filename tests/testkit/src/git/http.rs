@@ -384,7 +384,7 @@ fn config_for(keys: &CertifiedKey, clients: Option<&Authority>) -> Result<Arc<Se
     let certificate =
         CertificateDer::from_pem_slice(keys.certificate.as_bytes()).context("not a certificate")?;
     let key = PrivateKeyDer::from_pem_slice(keys.key.as_bytes()).context("not a private key")?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls_provider::provider());
     let verifier = match clients {
         None => WebPkiClientVerifier::no_client_auth(),
         Some(clients) => {

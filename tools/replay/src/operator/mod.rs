@@ -214,6 +214,7 @@ impl<'a> Operator<'a> {
             substituting: substituting.collect(),
             with_plain_sources: plain.map(|row| row.owner.clone()).collect(),
             reached_namespaces: coverage.reached_namespaces.clone(),
+            uncovered: BTreeSet::new(),
             held: Vec::new(),
             other_builds: coverage.other_builds.clone(),
             live: Some(Arc::clone(&coverage.live)),

@@ -114,7 +114,7 @@ impl Cluster {
         let control_plane = builder.start().unwrap();
         let ann = control_plane.person(&Person::named("ann").group("system:masters"));
         let kubeconfig: Value = serde_json::from_str(&ann.unwrap().text().unwrap()).unwrap();
-        let _installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let authority =
             reqwest::Certificate::from_pem(control_plane.serving_authority().as_bytes());
         let client = Client::builder().tls_certs_only([authority.unwrap()]);

@@ -65,9 +65,7 @@ async fn memory_delivers_facts_in_order() {
 
 #[tokio::test]
 async fn redis_delivers_facts_in_order_over_tls_with_a_password() {
-    rustls::crypto::ring::default_provider()
-        .install_default()
-        .ok();
+    tls_provider::install();
     let redis = Redis::start().unwrap();
     let mut tls = RedisSettings {
         address: redis.tls_address(),

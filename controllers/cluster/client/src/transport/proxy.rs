@@ -23,7 +23,7 @@ pub(super) fn choose(
     if let Some(url) = proxy_url.filter(|url| !url.is_empty()) {
         let proxy = Matcher::builder()
             .all(url.to_owned())
-            .build()
+            .build_lossy()
             .intercept(server);
         return proxy.map(Some).ok_or(ClientError::Config(UNSUPPORTED));
     }
@@ -41,7 +41,7 @@ pub(super) fn choose(
         .http(read("HTTP_PROXY"))
         .https(read("HTTPS_PROXY"))
         .no(read("NO_PROXY"));
-    Ok(matcher.build().intercept(server))
+    Ok(matcher.build_lossy().intercept(server))
 }
 
 /// Returns a dialer that tunnels through the proxy.

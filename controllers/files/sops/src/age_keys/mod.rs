@@ -2,6 +2,8 @@
 //!
 //! `age` draws its ephemeral keys from the system. All other randomness in this crate comes from the caller.
 
+#![expect(deprecated, reason = "users' files, Flux and Argo CD have X25519 keys")]
+
 mod identity;
 mod recipient;
 

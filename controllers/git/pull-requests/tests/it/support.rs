@@ -62,7 +62,7 @@ impl Script {
         labels: &[&str],
         replies: &[String],
     ) -> Result<Self, String> {
-        drop(rustls::crypto::ring::default_provider().install_default());
+        tls_provider::install();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let origin = Url::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
         let path = match kind {

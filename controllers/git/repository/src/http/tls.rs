@@ -20,7 +20,8 @@ pub(super) fn client_config(
         .map(CaBundle::certificates)
         .unwrap_or_default()
         .to_vec();
-    let builder = ClientConfig::builder();
+    let builder = ClientConfig::builder_with_provider(Arc::new(tls_provider::provider()))
+        .with_safe_default_protocol_versions()?;
     let roots = rustls_platform_verifier::Verifier::new_with_extra_roots(
         bundle.clone(),
         Arc::clone(builder.crypto_provider()),

@@ -125,7 +125,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_token_is_renewed_early_and_kept_if_that_fails() {
-        drop(rustls::crypto::ring::default_provider().install_default());
+        tls_provider::install();
         let server = GitServer::start().unwrap();
         let stub = server.install_app(GitHubAppStub::new("acme/app").unwrap());
         let Ok(Credential::GitHubApp(app)) = Credential::from_secret_data(&stub.secret_data())

@@ -4,7 +4,6 @@
 
 mod block;
 mod cost;
-mod short_scalar;
 #[cfg(test)]
 mod tests;
 
@@ -45,10 +44,8 @@ pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, K
     let block = Block::of(text).ok_or(KeyProblem::Unreadable)?;
     let bytes = block.bytes().ok_or(KeyProblem::Unreadable)?;
     if block.label == OPENSSH {
-        return match PrivateKey::from_bytes(&bytes) {
-            Ok(key) => open(key, &bytes, passphrase),
-            Err(_) => short_scalar::read(&bytes).ok_or(KeyProblem::Unreadable),
-        };
+        let key = PrivateKey::from_bytes(&bytes).map_err(|_| KeyProblem::Unreadable)?;
+        return open(key, passphrase);
     }
     let is_pkcs8 = PKCS8.contains(&block.label);
     let slow = is_too_slow_pkcs8(&bytes).filter(|_| is_pkcs8);
@@ -79,15 +76,13 @@ pub(crate) fn read_unencrypted(pem: &[u8]) -> Option<Arc<dyn SigningKey>> {
     rustls::crypto::ring::sign::any_supported_type(&key).ok()
 }
 
-fn open(key: PrivateKey, file: &[u8], passphrase: Option<&str>) -> Result<PrivateKey, KeyProblem> {
+fn open(key: PrivateKey, passphrase: Option<&str>) -> Result<PrivateKey, KeyProblem> {
     match passphrase {
         _ if !key.is_encrypted() => Ok(key),
         None => Err(KeyProblem::NeedsPassphrase),
         Some(_) if is_too_slow(&key) => Err(KeyProblem::TooSlow),
         Some(passphrase) => key
             .decrypt(passphrase)
-            .ok()
-            .or_else(|| short_scalar::decrypt(&key, file, passphrase))
-            .ok_or(KeyProblem::WrongPassphrase),
+            .map_err(|_| KeyProblem::WrongPassphrase),
     }
 }

@@ -190,21 +190,21 @@ fn configuration(access: &Access) -> client::Config {
         HostKeyTrust::Known(known) => known.preference(&access.host),
         HostKeyTrust::Nobody | HostKeyTrust::Anybody => Preference::any(),
     };
-    client::Config {
-        client_id: SshId::Standard(CLIENT.into()),
-        preferred: Preferred {
-            key: preference.keys.into(),
-            host_key_certificates: preference.certificates.into(),
-            kex: key_exchanges().into(),
-            ..Preferred::DEFAULT
-        },
-        // The library asks for at least 3072 bits, OpenSSH for 2048, and some hosts have no larger group.
-        gex: GexParams::new(2048, 3072, 8192).expect("because the sizes are in ascending order"),
-        keepalive_interval: Some(KEEPALIVE),
-        keepalive_max: UNANSWERED_KEEPALIVES,
-        nodelay: true,
-        ..client::Config::default()
-    }
+    let mut config = client::Config::default();
+    config.client_id = SshId::Standard(CLIENT.into());
+    config.preferred = Preferred {
+        key: preference.keys.into(),
+        host_key_certificates: preference.certificates.into(),
+        kex: key_exchanges().into(),
+        ..Preferred::DEFAULT
+    };
+    // The library asks for at least 3072 bits, OpenSSH for 2048, and some hosts have no larger group.
+    config.gex =
+        GexParams::new(2048, 3072, 8192).expect("because the sizes are in ascending order");
+    config.keepalive_interval = Some(KEEPALIVE);
+    config.keepalive_max = UNANSWERED_KEEPALIVES;
+    config.nodelay = true;
+    config
 }
 
 /// Returns the library's key exchanges with the NIST curves, which are all that a host in FIPS mode offers, ahead of

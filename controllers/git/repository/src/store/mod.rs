@@ -23,7 +23,6 @@ use std::cell::Cell;
 use std::fs;
 use std::io::{self, BufRead};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
 
 use gix::ObjectId;
 use gix::error::{Class, ResourceExhaustionKind};
@@ -62,8 +61,10 @@ const MAX_WAITING: usize = 256 << 10;
 /// The limit on their total encoded size. Versions of a large tree share memory, but each is assembled and hashed
 /// when written, and they form one delta chain.
 const LARGEST_WAITING: usize = 32 << 20;
-/// The most memory that one object of a fetched pack may need, or the list of all of them.
-const LARGEST_ALLOCATION: usize = 64 << 20;
+/// The most memory that one object of a fetched pack may need.
+const LARGEST_OBJECT: u64 = 64 << 20;
+/// The most objects of a pack. Indexing reserves memory for as many as its header announces.
+const MOST_OBJECTS: u32 = 1 << 20;
 /// The error message for a pack that exceeds the allocation limit.
 const OVER_ALLOCATION: &str = "a file of the commit is larger than 64 MiB, or the commit contains more than about a million files; keep such \
  files in another repository or in Git LFS";
@@ -120,7 +121,7 @@ impl Store {
     pub fn open(dir: &Path) -> Result<Self, StoreError> {
         let options = gix::open::Options::isolated()
             .open_path_as_is(true)
-            .object_store_slots(Slots::Given(PACK_SLOTS));
+            .object_store_slots(Slots::Limit(PACK_SLOTS));
         let repository = gix::open_opts(dir, options)
             .map_err(|error| damaged(dir, text::shown(error.to_string().as_bytes())))?;
         let objects = Objects::new(dir.into(), repository.objects.clone());
@@ -248,7 +249,7 @@ impl Store {
     /// Fails if the pack is invalid or cannot be written.
     pub fn take_pack(&mut self, pack: &Pack) -> Result<(), StoreError> {
         let bytes = pack.encode(Receiver::HasBases)?;
-        let never = AtomicBool::new(false);
+        let never = || false;
         // gix completes our own packs correctly, because they have no offset deltas.
         let bases = Some(self.repository.objects.clone());
         let written = self.write_pack(&mut bytes.as_slice(), bases, &mut Discard, &never);
@@ -322,7 +323,7 @@ impl Store {
         &self,
         pack: &mut dyn BufRead,
         progress: &mut dyn DynNestedProgress,
-        interrupt: &AtomicBool,
+        interrupt: &(dyn Fn() -> bool + Sync),
     ) -> gix::Result<()> {
         // An empty store has no bases to add, so the first and largest pack is not copied.
         if self.pack_stats.get().is_empty() {
@@ -338,10 +339,17 @@ impl Store {
         pack: &mut dyn BufRead,
         bases: Option<gix::OdbHandle>,
         progress: &mut dyn DynNestedProgress,
-        interrupt: &AtomicBool,
+        interrupt: &(dyn Fn() -> bool + Sync),
     ) -> gix::Result<()> {
+        let mut header = [0; gix_pack::data::header::SIZE];
+        pack.read_exact(&mut header)
+            .map_err(gix::Error::from_error)?;
+        let (_, objects) = gix_pack::data::header::decode(&header)?;
+        if objects > MOST_OBJECTS {
+            return Err(gix::error::message(OVER_ALLOCATION).allocation_limit_error());
+        }
         let written = gix_pack::Bundle::write_to_directory(
-            pack,
+            &mut io::Read::chain(header.as_slice(), pack),
             Some(&packs_of(self.dir())),
             progress,
             interrupt,
@@ -350,9 +358,12 @@ impl Store {
             gix_pack::bundle::write::Options {
                 thread_limit: Some(1),
                 iteration_mode: gix_pack::data::input::Mode::Verify,
-                index_version: gix_pack::index::Version::default(),
-                alloc_limit_bytes: Some(LARGEST_ALLOCATION),
-                compression: gix::zlib::Compression::BEST_SPEED,
+                decode_limits: gix_pack::data::DecodeLimits {
+                    max_entry_bytes: Some(LARGEST_OBJECT),
+                    // A delta needs its base, its instructions and its result.
+                    max_decode_workspace_bytes: Some(3 * LARGEST_OBJECT),
+                },
+                ..Default::default()
             },
         )?;
         // A `.keep` file guards against garbage collection, which never runs here.

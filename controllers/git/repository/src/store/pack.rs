@@ -2,12 +2,13 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::Write as _;
 use std::sync::Arc;
 
 use gix::ObjectId;
 use gix::objs::Kind;
-use gix::zlib::stream::deflate::{Compress, FlushCompress};
-use gix::zlib::{Compression, Status};
+use gix::zlib::Compression;
+use gix::zlib::stream::deflate;
 use gix_pack::data::Version;
 use gix_pack::data::output::{Entry, bytes::FromEntriesIter, entry};
 
@@ -141,8 +142,6 @@ fn entry_of(
 struct Streams {
     /// How many bytes went uncompressed.
     stored: u16,
-    /// Reused for all remaining objects.
-    compressor: Option<Compress>,
 }
 
 impl Streams {
@@ -156,40 +155,17 @@ impl Streams {
                 let checksum = adler2::adler32_slice(data).to_be_bytes();
                 Ok([&head, lengths.as_flattened(), data, &checksum].concat())
             }
-            Ok(_) | Err(_) => {
-                let new = || Compress::new(Compression::DEFAULT);
-                compressed(data, self.compressor.get_or_insert_with(new))
-            }
+            Ok(_) | Err(_) => compressed(data).map_err(gix::Error::from_error),
         }
     }
 }
 
 /// Compresses the data of one object.
-fn compressed(data: &[u8], compressor: &mut Compress) -> gix::Result<Vec<u8>> {
-    compressor.reset();
-    let mut read = 0;
-    let mut compressed = Vec::new();
-    loop {
-        let start = compressed.len();
-        // Most objects need one round; what does not compress is as long as it was, and a little longer.
-        compressed.resize(start + (data.len() - read) / 2 + 64, 0);
-        let (before, written) = (compressor.total_in(), compressor.total_out());
-        let status = compressor.compress(
-            &data[read..],
-            &mut compressed[start..],
-            FlushCompress::Finish,
-        )?;
-        read += length(compressor.total_in() - before);
-        compressed.truncate(start + length(compressor.total_out() - written));
-        if matches!(status, Status::StreamEnd) {
-            return Ok(compressed);
-        }
-    }
-}
-
-/// What was counted in memory fits a length.
-fn length(count: u64) -> usize {
-    usize::try_from(count).unwrap_or(usize::MAX)
+fn compressed(data: &[u8]) -> std::io::Result<Vec<u8>> {
+    let mut stream = deflate::Write::new(Vec::new(), Compression::DEFAULT);
+    stream.write_all(data)?;
+    stream.flush()?;
+    Ok(stream.into_inner())
 }
 
 impl std::fmt::Debug for Pack {
@@ -230,7 +206,7 @@ mod tests {
             let (status, read, written) = gix::zlib::Inflate::default()
                 .once(&stream, &mut again)
                 .unwrap();
-            assert_eq!(status, Status::StreamEnd);
+            assert_eq!(status, gix::zlib::Status::StreamEnd);
             assert_eq!((read, &again[..written]), (stream.len(), data));
         }
     }

@@ -28,12 +28,14 @@ pub(super) fn complete(
         BytesToEntriesIter::new_from_header(pack, Mode::Verify, EntryDataMode::Keep, hash)?;
     let version = received.version();
     let bases = RefCell::new(BTreeSet::new());
-    let received = received.inspect(|entry| {
-        if let Ok(Header::RefDelta { base_id }) = entry.as_ref().map(|it| it.header)
-            && objects.exists(&base_id)
+    let received = received.map(|entry| {
+        let entry = entry?;
+        if let Header::RefDelta { base_id } = entry.header
+            && objects.exists(&base_id)?
         {
             bases.borrow_mut().insert(base_id);
         }
+        Ok(entry)
     });
     let mut buffer = Vec::new();
     let appended = iter::from_fn(|| bases.borrow_mut().pop_first()).map(|id| {
@@ -41,7 +43,7 @@ pub(super) fn complete(
         Entry::from_data_obj(&base, 0, Compression::BEST_SPEED)
     });
     let mut file = tempfile::tempfile_in(dir).map_err(gix::Error::from_error)?;
-    EntriesToBytesIter::new(received.chain(appended), &mut file, version, hash)
+    EntriesToBytesIter::new(received.chain(appended), &mut file, version, hash, || false)
         .try_for_each(|written| written.map(drop))?;
     file.rewind().map_err(gix::Error::from_error)?;
     Ok(BufReader::new(file))

@@ -27,7 +27,7 @@ const AUTHORIZATION: &str = "proxy-authorization: Basic dXNlcjpzZWNyZXQ=";
 
 /// The child process: runs ls-remote and prints the result.
 fn ls_remote(url: &str) {
-    drop(rustls::crypto::ring::default_provider().install_default());
+    tls_provider::install();
     let authority = std::env::var(AUTHORITY).unwrap();
     let data = SecretData::from([("ca.crt".to_owned(), authority.into_bytes())]);
     let endpoint = Endpoint {

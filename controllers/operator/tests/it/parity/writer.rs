@@ -96,7 +96,7 @@ fn name(text: &str) -> (Namespace, ObjectName) {
 
 impl Writer {
     pub(crate) fn start() -> Self {
-        let _installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let mut registrar = Registrar::new("test");
         let metrics = Metrics::register(&mut registrar, &DirectoryWriter::new().reader()).unwrap();
         Self {

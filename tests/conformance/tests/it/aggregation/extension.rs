@@ -219,7 +219,7 @@ struct Running {
 impl Running {
     async fn start(admin: &Kubectl, account: &Kubeconfig, mode: RegistrationMode) -> Result<Self> {
         // Another test may have installed it already.
-        let _already = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let client = client(account).await?;
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let port = listener.local_addr()?.port();

@@ -172,7 +172,7 @@ fn while_listing<T>(api: &Api, work: impl FnOnce() -> Result<T>) -> Result<T> {
 }
 
 async fn kube_api(kubeconfig: &str, kind: &str, plural: &str) -> Result<kube::Api<DynamicObject>> {
-    let _already = rustls::crypto::ring::default_provider().install_default();
+    tls_provider::install();
     let kubeconfig = kube::config::Kubeconfig::from_yaml(kubeconfig)?;
     let config = kube::Config::from_custom_kubeconfig(kubeconfig, &Default::default()).await?;
     let kind = GroupVersionKind::gvk("views.configbutler.ai", "v1alpha1", kind);

@@ -29,7 +29,7 @@ type Watch = BoxStream<'static, kube::Result<WatchEvent<ConfigMap>>>;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn runtime() -> Result<Runtime> {
-    let _installed = rustls::crypto::ring::default_provider().install_default();
+    tls_provider::install();
     Ok(Builder::new_current_thread().enable_all().build()?)
 }
 

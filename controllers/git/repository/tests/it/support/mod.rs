@@ -44,7 +44,7 @@ impl Fixture {
 
     pub(crate) fn with(server: GitServer, origin: Repository) -> Self {
         // Another test may have installed it already.
-        drop(rustls::crypto::ring::default_provider().install_default());
+        tls_provider::install();
         Self {
             server,
             origin,

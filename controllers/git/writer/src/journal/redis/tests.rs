@@ -41,7 +41,7 @@ impl Leader {
     }
 
     fn start_as(username: &str, redis: &Redis, branch: &str) -> Self {
-        let _already = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let store = RedisStore::new(&RedisSettings {
             address: redis.tls_address(),
             username: username.to_owned(),

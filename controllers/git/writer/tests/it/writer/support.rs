@@ -82,7 +82,7 @@ impl Directories<'_> {
             limits: Limits::RECOMMENDED,
         };
         // Another test of this process may have been faster.
-        let _installed = rustls::crypto::ring::default_provider().install_default();
+        tls_provider::install();
         let runtime = tokio::runtime::Handle::current();
         let remote = HttpRemote::new(&endpoint, runtime, CancellationToken::new()).unwrap();
         let remote: Box<dyn Remote> = Box::new(remote);
