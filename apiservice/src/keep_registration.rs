@@ -107,7 +107,7 @@ impl RegistrationKeeper {
     /// Lists this process on a registration of our own, so that other replicas leave it in place when they stop.
     #[must_use]
     pub fn among(mut self, replicas: Replicas) -> Self {
-        self.replicas = Some(replicas).filter(|_| self.plan.mode == RegistrationMode::SelfManaged);
+        self.replicas = (self.plan.mode == RegistrationMode::SelfManaged).then_some(replicas);
         self
     }
 

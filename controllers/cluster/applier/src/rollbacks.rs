@@ -61,7 +61,7 @@ impl Rollbacks {
                 }
                 // Its text may quote an object that cannot be read, with its values.
                 Err(_) => {
-                    tracing::debug!("cannot watch HelmReleases, so kubectl warns of no rollback")
+                    tracing::debug!("cannot watch HelmReleases, so kubectl warns of no rollback");
                 }
             }
         }

@@ -88,7 +88,7 @@ impl Images<'_> {
                 let parts = [
                     (
                         "newName",
-                        Some(&new.name).filter(|_| keeps_name),
+                        keeps_name.then_some(&new.name),
                         new.name != self.old.name,
                     ),
                     (

@@ -126,7 +126,7 @@ pub(super) fn decide(observed: &Observed) -> Decision {
     };
     Decision {
         action,
-        status: Some(status).filter(|_| !is_starting),
+        status: (!is_starting).then_some(status),
         next,
     }
 }

@@ -14,7 +14,7 @@ impl Application {
     pub fn deployments(&self) -> Vec<Deployment> {
         let describe = |index, source: &ApplicationSource| Deployment {
             owner: self.owner(),
-            source: Some(source.source()).filter(|_| source.chart.is_empty()),
+            source: source.chart.is_empty().then(|| source.source()),
             index,
             build: self.build(index, source),
             remote_cluster: self.spec.destination.remote_cluster().map(str::to_owned),

@@ -94,7 +94,7 @@ impl Readers {
         };
         let chart = release.chart.clone()?;
         let input = Input::Chart(chart, release.clone(), reader.parameters.clone());
-        Some(self.with_input(Some(&reader.owner).filter(|_| reader.is_live), input))
+        Some(self.with_input(reader.is_live.then_some(&reader.owner), input))
     }
 
     fn with_input(&self, owner: Option<&ApplierOwner>, input: Input) -> Parent {

@@ -163,7 +163,8 @@ impl Workspace<'_> {
         let mut edits = Vec::new();
         for (at, layer) in release.layers.iter().enumerate() {
             let (old, new) = (&target.values.layers[at], &values.layers[at]);
-            let inline = Some(new.clone()).filter(|_| !(target.is_ours[at] && is_empty(new)));
+            let is_removed = target.is_ours[at] && is_empty(new);
+            let inline = (!is_removed).then(|| new.clone());
             match &layer.place {
                 _ if old == new => {}
                 Place::File(file) | Place::Defaults { path: file, .. } => {

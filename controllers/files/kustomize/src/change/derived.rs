@@ -19,8 +19,8 @@ impl Route<'_, '_> {
         (node, derived): (&Node, &Derived),
         wanted: &Value,
     ) -> Result<(), Stop> {
-        let edit = Some(wanted)
-            .filter(|_| !node.is_opaque())
+        let edit = (!node.is_opaque())
+            .then_some(wanted)
             .and_then(|wanted| new_input(derived, wanted));
         let Some((input, value)) = edit else {
             return Err(self.foreign(&node.supplier, way)?);

@@ -53,7 +53,7 @@ struct Step<'a> {
 fn steps(page: &str) -> Vec<Step<'_>> {
     let parts = Vec::from_iter(page.split("```"));
     let mut steps: Vec<Step> = Vec::new();
-    for pair in parts.chunks_exact(2) {
+    for pair in parts.as_chunks::<2>().0 {
         let lead_in = pair[0].trim_end().lines().last().unwrap_or_default();
         if lead_in.starts_with("<!-- not run: ") {
             continue;

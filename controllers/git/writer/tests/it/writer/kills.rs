@@ -61,7 +61,7 @@ fn writer_process(role: &str) {
         for (by, first) in PEOPLE.iter().zip(first) {
             let (handle, mut number) = (writer.handle.clone(), first.parse::<u64>().unwrap());
             people.spawn(async move {
-                for made in 0.. {
+                for made in 0..u32::MAX {
                     let edit = Edit::new(by, format!("{by}-{}", number % 3), number);
                     println!("\nhanding {by} {number}");
                     handle.offer(edit.delivery()).await.unwrap();
