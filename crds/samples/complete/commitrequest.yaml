@@ -21,3 +21,4 @@ spec:
     maxDuration: 10s
   whenNothingToCommit: CommitEmpty
   catchUp: AfterPush
+  whenReleaseFailed: Retry

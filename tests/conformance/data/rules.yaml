@@ -1844,6 +1844,12 @@ cases:
     says:
       - "PLACE.whenNothingToCommit: Invalid value: whenNothingToCommit: CommitEmpty needs a message to record"
   - at:
+      - CommitRequest spec.whenReleaseFailed
+    accepted: Retry
+    refused: Fail
+    says:
+      - "PLACE: Unsupported value: \"Fail\": supported values: \"Wait\", \"Retry\""
+  - at:
       - CommitRequest spec.catchUp
     accepted: AfterPush
     refused: Now
