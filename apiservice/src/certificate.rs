@@ -174,7 +174,7 @@ pub fn make_all(
         what: "serving certificate authority",
         source,
     };
-    let key = KeyPair::generate().map_err(fail)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(fail)?;
     let certificate = authority_params(now).self_signed(&key).map_err(fail)?;
     let mut authorities = certificate.pem();
     if let Some(old) = previous.and_then(|previous| first_pem(&previous.authorities)) {
@@ -197,7 +197,7 @@ pub fn make_leaf(
     };
     let signing_key = KeyPair::from_pem(authority_key.expose()).map_err(fail)?;
     let issuer = Issuer::from_ca_cert_pem(&authorities, signing_key).map_err(fail)?;
-    let key = KeyPair::generate().map_err(fail)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(fail)?;
     let certificate = leaf_params(names, now)
         .and_then(|params| params.signed_by(&key, &issuer))
         .map_err(fail)?;

@@ -17,11 +17,11 @@ use crate::chart::RenderedChart;
 ///
 /// Building it here would select other features than the workspace build, and recompile everything.
 pub fn program() -> Result<PathBuf> {
-    // Test binaries are one directory below the binaries of their profile.
+    // Test binaries are in `build/PACKAGE/HASH/out`, below the binaries of their profile.
     let own = env::current_exe().context("cannot locate the current executable")?;
     own.ancestors()
         .skip(1)
-        .take(3)
+        .take(5)
         .map(|folder| folder.join("gitops-reverser"))
         .find(|path| path.is_file())
         .context("the operator is not built; run `cargo build --workspace --all-targets` first")

@@ -105,7 +105,7 @@ pub fn self_signed(name: &str, expires: i32) -> Result<CertifiedKey> {
 
 /// Generates a private key for signing.
 pub(crate) fn generate_key() -> Result<KeyPair> {
-    KeyPair::generate().context("cannot generate a private key")
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).context("cannot generate a private key")
 }
 
 fn server(names: &[&str]) -> Result<CertificateParams> {

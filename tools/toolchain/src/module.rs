@@ -100,6 +100,8 @@ pub(super) struct Recipe {
     pub(super) link_flags: String,
     /// Whether cgo is enabled.
     cgo: bool,
+    /// The value of `GOEXPERIMENT`.
+    experiment: Option<&'static str>,
     /// The package, which is also the name of its module where a test asks for that.
     pub(super) package: &'static str,
     /// The name of the directory in the cache.
@@ -128,13 +130,15 @@ impl Recipe {
             .map(|file| read(&folder.join(file)))
             .collect::<Result<_>>()?;
         let parts = [go_mod, go_sum, go.version, go.platform, link_flags.clone()];
-        let key = crate::cache_key(parts.iter().chain(&flags).chain(&code).map(String::as_str));
+        let parts = parts.iter().chain(&flags).chain(&code).map(String::as_str);
+        let key = crate::cache_key(parts.chain(experiment(tool)));
         let module = source.module.rsplit('/').next().unwrap_or_default();
         Ok(Self {
             folder,
             flags,
             link_flags,
             cgo: source.tags.is_some(),
+            experiment: experiment(tool),
             package: source.package,
             cache_name: format!("{module}-{key}"),
         })
@@ -148,6 +152,7 @@ impl Recipe {
             .args(&self.flags)
             .env("CGO_ENABLED", if self.cgo { "1" } else { "0" })
             .env("GOWORK", "off")
+            .env("GOEXPERIMENT", self.experiment.unwrap_or_default())
             // Trades the compiler's memory for CPU time.
             .env("GOGC", std::env::var_os("GOGC").unwrap_or("400".into()))
             .current_dir(&self.folder);
@@ -162,6 +167,15 @@ fn compiler_flags(tool: Tool) -> &'static str {
     } else {
         "-dwarf=false"
     }
+}
+
+/// Gives kustomize the JSON encoder of its releases. That of Go 1.27 accepts mapping keys which they reject.
+fn experiment(tool: Tool) -> Option<&'static str> {
+    let is_kustomize = matches!(
+        tool,
+        Tool::Kustomize | Tool::KustomizeOracle | Tool::KustomizeOracle55
+    );
+    is_kustomize.then_some("nojsonv2")
 }
 
 fn tests_folder() -> PathBuf {
