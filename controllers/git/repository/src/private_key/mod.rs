@@ -44,7 +44,11 @@ pub(crate) fn read(text: &str, passphrase: Option<&str>) -> Result<PrivateKey, K
     let block = Block::of(text).ok_or(KeyProblem::Unreadable)?;
     let bytes = block.bytes().ok_or(KeyProblem::Unreadable)?;
     if block.label == OPENSSH {
-        let key = PrivateKey::from_bytes(&bytes).map_err(|_| KeyProblem::Unreadable)?;
+        let key = PrivateKey::from_bytes(&bytes).map_err(|error| match error {
+            // The library rejects more rounds than OpenSSH allows while it decodes the key.
+            russh::keys::ssh_key::Error::Crypto if has_bcrypt(&bytes) => KeyProblem::TooSlow,
+            _ => KeyProblem::Unreadable,
+        })?;
         return open(key, passphrase);
     }
     let is_pkcs8 = PKCS8.contains(&block.label);
@@ -74,6 +78,11 @@ pub(crate) fn read_unencrypted(pem: &[u8]) -> Option<Arc<dyn SigningKey>> {
     let bytes = Block::of(std::str::from_utf8(pem).ok()?)?.bytes()?;
     let key = PrivateKeyDer::try_from(bytes.as_slice()).ok()?;
     rustls::crypto::ring::sign::any_supported_type(&key).ok()
+}
+
+fn has_bcrypt(key: &[u8]) -> bool {
+    const KDF_NAME: &[u8] = b"\0\0\0\x06bcrypt";
+    key.windows(KDF_NAME.len()).any(|part| part == KDF_NAME)
 }
 
 fn open(key: PrivateKey, passphrase: Option<&str>) -> Result<PrivateKey, KeyProblem> {

@@ -122,8 +122,10 @@ impl Store {
         let options = gix::open::Options::isolated()
             .open_path_as_is(true)
             .object_store_slots(Slots::Limit(PACK_SLOTS));
-        let repository = gix::open_opts(dir, options)
+        let mut repository = gix::open_opts(dir, options)
             .map_err(|error| damaged(dir, text::shown(error.to_string().as_bytes())))?;
+        // By default, gix overlooks a pack that arrives within a second after a lookup has missed.
+        repository.objects.refresh = gix::odb::store::RefreshMode::AfterAllIndicesLoaded;
         let objects = Objects::new(dir.into(), repository.objects.clone());
         let store = Self {
             repository,
