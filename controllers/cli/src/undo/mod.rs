@@ -173,7 +173,9 @@ impl Object<'_> {
             let chosen = record::choose(&changes, &choice, action);
             let obstacle = self.obstacle(&chosen, action, commit.is_some());
             let is_pending = |it: &&Change| {
-                it.status.at.state == "Pending" && it.spec.operation.as_deref() == Some("Update")
+                it.status.at.state == "Pending"
+                    && !it.status.waits_for_failed_release()
+                    && it.spec.operation.as_deref() == Some("Update")
             };
             match obstacle {
                 None => return Ok(Ok(chosen.into_iter().cloned().collect())),
@@ -217,7 +219,10 @@ impl Object<'_> {
             (Some("Delete"), Action::Repeat) => {
                 Some(format!("the edit has deleted the object; use kubectl delete {operand}"))
             }
-            _ => change::gap_in(&edit.spec, action).map(|gap| format!("{gap}; use kubectl edit")),
+            _ => change::gap_in(&edit.spec, action).map(|gap| match edit.status.waits_for_failed_release() {
+                true => "its values are not recorded while it waits for a failed release; use kubectl edit".to_owned(),
+                false => format!("{gap}; use kubectl edit"),
+            }),
         })
     }
 

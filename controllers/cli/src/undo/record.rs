@@ -13,7 +13,14 @@ pub(super) struct Status {
     #[serde(flatten)]
     pub(super) at: Whereabouts,
     reason: Option<String>,
+    issue: Option<String>,
     message: Option<String>,
+}
+
+impl Status {
+    pub(super) fn waits_for_failed_release(&self) -> bool {
+        self.issue.as_deref() == Some(model::IssueKind::HelmReleaseFailed.as_str())
+    }
 }
 
 /// Returns why Git does not get these edits by repeating them, if they are all still live.

@@ -74,7 +74,7 @@ pub(super) struct Report {
     pub(super) report: ChangeReport,
     /// Set if its old values are known.
     pub(super) edit: Option<Arc<Edit>>,
-    /// Whether a plan has written all of it, and found no secret in its values.
+    /// Whether a plan has written all of it that does not yield, and found no secret in its values.
     pub(super) is_checked: bool,
     /// Whether it may follow an edit that Git lacks, and so bring back a value of the applier that is no longer live.
     pub(super) may_restore: bool,
@@ -114,13 +114,24 @@ struct Plan {
     is_left_to_other_target: bool,
 }
 
+impl Plan {
+    /// A field that yields is checked like the written ones. Any other cause may be a secret, or keep one from being found.
+    fn has_checked_all_values(&self) -> bool {
+        let only_yields = self
+            .cause
+            .as_ref()
+            .is_none_or(|cause| cause.yields_to.is_some());
+        self.is_written && only_yields && self.is_without_secrets
+    }
+}
+
 impl Open {
     fn report(&self) -> Report {
         let plan = &self.plan;
         Report {
             report: self.report.clone(),
             edit: self.edit.clone(),
-            is_checked: plan.is_written && plan.cause.is_none() && plan.is_without_secrets,
+            is_checked: plan.has_checked_all_values(),
             may_restore: !plan.is_first_edit,
         }
     }
@@ -545,5 +556,29 @@ fn retained() -> Cause {
         message: "the prune mode keeps the document of the deleted object".to_owned(),
         remedy: "remove the document in Git".to_owned(),
         ..Default::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_values_of_a_partly_written_edit_count_as_checked_only_if_the_rest_yields() {
+        let is_checked = |yields_to: Option<CommitId>| {
+            let cause = Cause {
+                yields_to,
+                ..Cause::default()
+            };
+            let plan = Plan {
+                is_written: true,
+                is_without_secrets: true,
+                cause: Some(Arc::new(cause)),
+                ..Plan::default()
+            };
+            plan.has_checked_all_values()
+        };
+        assert!(is_checked(Some(CommitId::new("a".repeat(40)).unwrap())));
+        assert!(!is_checked(None));
     }
 }

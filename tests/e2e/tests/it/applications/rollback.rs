@@ -59,6 +59,10 @@ fn an_unrelated_edit_waits_until_a_save_asks_for_it(company: &Company) -> Result
         "kept live until",
     )?;
 
+    let undo = "kubectl reverser undo deploy/cache -n data --yes 2>&1 || true";
+    let said = company.run_as("ada", undo)?;
+    ensure!(said.contains("waits for a failed release"), "{said}");
+
     let said = save(company, &format!("{FLAG} -m 'Try again with more memory'"))?;
     ensure!(said.contains("pushed"), "{said}");
     company.wait_for_commit("128mb", FOLDER)?;
