@@ -10,14 +10,10 @@ use crate::Problem;
 pub(super) fn choose(
     arguments: &Arguments,
     existing: Option<&Value>,
-    is_known_to_crd: bool,
     spec: &mut Value,
     script: &mut Script,
 ) -> Result<(), Problem> {
     let captures_edits = spec["capture"] == "Edits";
-    if arguments.clean_overrides && !is_known_to_crd {
-        return Err("--clean-overrides needs a newer CRD of GitTarget; upgrade the operator and its CRDs first".to_owned().into());
-    }
     if arguments.clean_overrides && !captures_edits {
         return Err(
             "--clean-overrides needs a folder that people own; a mirror has no overrides that end"
@@ -25,7 +21,7 @@ pub(super) fn choose(
                 .into(),
         );
     }
-    if arguments.no_clean_overrides || !is_known_to_crd || !captures_edits {
+    if arguments.no_clean_overrides || !captures_edits {
         return Ok(());
     }
 

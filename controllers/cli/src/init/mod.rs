@@ -33,7 +33,6 @@ mod remote;
 mod rules;
 mod safeguards;
 mod scene;
-mod schema;
 mod script;
 mod setup;
 mod side_effects;
@@ -55,7 +54,6 @@ pub(crate) use self::folder::default_types;
 use self::installation::Installation;
 use self::safeguards::Missing;
 use self::scene::{Derived, Scene};
-use self::schema::Schema;
 use self::script::Script;
 use self::setup::Setup;
 use crate::checkout::Checkout;
@@ -95,32 +93,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
         // Those notes were about a new target.
         script = blank.clone();
     }
-    let (schema, stored) = (Schema::read(&cluster), existing.map(|it| &it.target));
-    let knows_created = schema.knows_prune_mode(prune::CREATED);
-    let missing = Missing::of(arguments, &configuration, stored, knows_created);
+    let stored = existing.map(|it| &it.target);
+    let missing = Missing::of(arguments, &configuration, stored);
     if let Some(Installation { target, .. }) = &installation {
-        let lacking = Missing::of(arguments, &configuration, Some(target), knows_created);
+        let lacking = Missing::of(arguments, &configuration, Some(target));
         lacking.note(&configuration, target, &mut script);
     }
     let arguments = &missing.add_flags(arguments);
 
     let spec = &mut configuration.target.spec;
-    schema.remove_unknown(arguments, spec, &mut script)?;
-    prune::choose(arguments, stored, knows_created, spec, &mut script)?;
-    cleanup::choose(
-        arguments,
-        stored,
-        schema.knows("overrides"),
-        spec,
-        &mut script,
-    )?;
-    side_effects::choose(
-        arguments,
-        stored.is_none(),
-        schema.knows_side_effects(side_effects::SAME_NAMESPACE),
-        spec,
-        &mut script,
-    )?;
+    prune::choose(arguments, stored, spec, &mut script);
+    cleanup::choose(arguments, stored, spec, &mut script)?;
+    side_effects::choose(arguments, stored.is_none(), spec, &mut script)?;
     keep_live::choose(arguments, stored, &mut configuration, &mut script)?;
     let setup = cluster.block_on(Setup::read(&cluster.client, &configuration, &mut script))?;
 

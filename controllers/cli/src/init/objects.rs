@@ -1,7 +1,9 @@
 //! Reads and writes single objects for `init`.
 
 use anyhow::anyhow;
-use kube::api::{GetParams, ListParams, Patch, PatchParams, PostParams, Request};
+use http::header::CONTENT_TYPE;
+use http::request::Builder;
+use kube::api::{GetParams, ListParams, Request};
 use serde_json::Value;
 
 use super::configuration::Reference;
@@ -48,13 +50,10 @@ pub(super) fn list(cluster: &Cluster, kind: &str, namespace: &str) -> anyhow::Re
 
 /// Returns `false` if it exists already.
 pub(super) fn create(cluster: &Cluster, object: &Value) -> anyhow::Result<bool> {
-    let params = PostParams {
-        field_manager: Some(FIELD_MANAGER.to_owned()),
-        ..PostParams::default()
-    };
-    let request = collection(text(&object["kind"]), &reference(object).namespace)
-        .create(&params, serde_json::to_vec(object)?)?;
-    let created = unless_rejected(cluster.request(request), &[409]);
+    let path = collection(text(&object["kind"]), &reference(object).namespace).url_path;
+    let request =
+        http::Request::post(with_write_options(&path)).header(CONTENT_TYPE, "application/json");
+    let created = unless_rejected(write(cluster, request, object), &[409]);
     Ok(created
         .map_err(|error| anyhow!("cannot create {}: {error:#}", title(object)))?
         .is_some())
@@ -66,15 +65,13 @@ pub(super) fn merge(
     at: &Reference,
     patch: &Value,
 ) -> anyhow::Result<()> {
-    let params = PatchParams {
-        field_manager: Some(FIELD_MANAGER.to_owned()),
-        ..PatchParams::default()
-    };
-    let request = collection(kind, &at.namespace).patch(&at.name, &params, &Patch::Merge(patch))?;
-    cluster
-        .request(request)
-        .map(drop)
-        .map_err(|error| anyhow!("cannot change {kind} {at}: {error:#}"))
+    write(
+        cluster,
+        patch_request(kind, at, "application/merge-patch+json"),
+        patch,
+    )
+    .map(drop)
+    .map_err(|error| anyhow!("cannot change {kind} {at}: {error:#}"))
 }
 
 pub(super) fn json_patch(
@@ -83,15 +80,37 @@ pub(super) fn json_patch(
     at: &Reference,
     patch: &Value,
 ) -> anyhow::Result<()> {
-    let path = format!(
-        "{}/{}?fieldManager={FIELD_MANAGER}",
-        collection(kind, &at.namespace).url_path,
-        at.name
-    );
-    let request = http::Request::patch(path)
-        .header("content-type", "application/json-patch+json")
-        .body(serde_json::to_vec(patch)?)?;
-    cluster.request(request).map(drop)
+    write(
+        cluster,
+        patch_request(kind, at, "application/json-patch+json"),
+        patch,
+    )
+    .map(drop)
+}
+
+fn patch_request(kind: &str, at: &Reference, content_type: &str) -> Builder {
+    let path = format!("{}/{}", collection(kind, &at.namespace).url_path, at.name);
+    http::Request::patch(with_write_options(&path)).header(CONTENT_TYPE, content_type)
+}
+
+/// Without strict validation, a CRD that is older than this plugin would silently drop settings.
+fn with_write_options(path: &str) -> String {
+    format!("{path}?fieldManager={FIELD_MANAGER}&fieldValidation=Strict")
+}
+
+fn write(cluster: &Cluster, request: Builder, body: &Value) -> anyhow::Result<Value> {
+    let answer = cluster.request(request.body(serde_json::to_vec(body)?)?);
+    answer.map_err(|error| match error.downcast_ref() {
+        Some(Rejection(status)) if is_unknown_to_crd(&status.message) => anyhow!(
+            "{error}\nThe CRD is older than this plugin; upgrade the operator and its CRDs first."
+        ),
+        _ => error,
+    })
+}
+
+/// The API server has no reason of its own for a field or an enum value that the schema lacks.
+fn is_unknown_to_crd(message: &str) -> bool {
+    message.contains("unknown field") || message.contains("Unsupported value")
 }
 
 fn unless_rejected(answer: anyhow::Result<Value>, codes: &[u16]) -> anyhow::Result<Option<Value>> {

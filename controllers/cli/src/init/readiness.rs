@@ -6,7 +6,6 @@ use anyhow::{Context as _, anyhow};
 use crds::GitTarget;
 use crds::conditions::Reason;
 use crds::decode::Lenient;
-use crds::git_target::PruneMode;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use model::Scheme;
 use serde_json::{Value, json};
@@ -15,7 +14,6 @@ use super::apply::Run;
 use super::configuration::Reference;
 use super::installation::referenced;
 use super::objects::{self, FIELD_MANAGER, items};
-use super::prune;
 use crate::complain;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -50,28 +48,6 @@ impl Run<'_> {
             {
                 self.patch_target(json!({"helm": null}))?;
                 self.note("spec.helm removed, because the operator lacks helmValues.enabled; edits of a chart's output are not committed");
-                continue;
-            }
-
-            // The CRDs are newer than the operator, which pauses a target with a value that it does not know.
-            let is_unreadable =
-                ready.is_some_and(|ready| ready.reason == Reason::Unreadable.as_str());
-            let side_effects = target.spec.helm.as_ref().and_then(|helm| helm.side_effects);
-            if is_unreadable
-                && side_effects == Some(crds::git_target::SideEffects::SameNamespace)
-                && let Some(before) = self.replaced_side_effects()
-            {
-                self.patch_target(json!({"helm": {"sideEffects": before}}))?;
-                self.note("spec.helm.sideEffects: SameNamespace taken back, because the operator cannot read it; upgrade the operator, then pass --side-effects=SameNamespace");
-                continue;
-            }
-            let mode = target.spec.prune.as_ref().and_then(|prune| prune.mode);
-            if is_unreadable
-                && mode == Some(PruneMode::Created)
-                && let Some(before) = self.replaced_prune_mode()
-            {
-                self.patch_target(json!({"prune": {"mode": before}}))?;
-                self.note("spec.prune.mode: Created taken back, because the operator cannot read it; upgrade the operator, then pass --prune-created");
                 continue;
             }
 
@@ -153,24 +129,6 @@ impl Run<'_> {
             std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
-    }
-
-    /// Returns what to go back to, if this run has set `SameNamespace`.
-    fn replaced_side_effects(&self) -> Option<&str> {
-        let stored = self
-            .existing
-            .and_then(|it| it.target["spec"]["helm"]["sideEffects"].as_str());
-        Some(stored.unwrap_or("Refuse")).filter(|mode| *mode != super::side_effects::SAME_NAMESPACE)
-    }
-
-    /// Returns the prune mode to go back to, if this run sets `Created`. For an existing target, only a flag does that.
-    fn replaced_prune_mode(&self) -> Option<Value> {
-        let before = self.existing.as_ref().map_or_else(
-            || prune::FALLBACK.into(),
-            |existing| existing.target["spec"]["prune"]["mode"].clone(),
-        );
-        let is_wanted = self.configuration.target.spec["prune"]["mode"] == prune::CREATED;
-        (is_wanted && before != prune::CREATED).then_some(before)
     }
 
     /// Waits until the accepted edits are in Git, since a suspension would drop them.

@@ -17,12 +17,11 @@ pub(super) struct Missing {
 }
 
 impl Missing {
-    /// `stored` is the existing target. `knows_created` is whether the CRD has `prune.mode: Created`.
+    /// `stored` is the existing target.
     pub(super) fn of(
         arguments: &Arguments,
         configuration: &Configuration,
         stored: Option<&Value>,
-        knows_created: bool,
     ) -> Self {
         let wanted = &configuration.target.spec;
         let spec = stored.map_or(wanted, |target| &target["spec"]);
@@ -35,7 +34,7 @@ impl Missing {
             && spec["applierClaimRef"].is_null()
             && spec["appliedBy"] != "None";
         // In a pull request, somebody reviews the removal.
-        let can_prune_created = knows_created && configuration.pull_requests.is_none();
+        let can_prune_created = configuration.pull_requests.is_none();
         // The API server fills in that mode, so nothing shows whether somebody has chosen it.
         let mode = spec["prune"]["mode"].as_str().unwrap_or(prune::ON_EVENT);
         Self {
@@ -115,7 +114,7 @@ mod tests {
             spec["capture"] = "Edits".into();
         }
         let stored = json!({"spec": spec});
-        let missing = Missing::of(&arguments, &configuration, Some(&stored), true);
+        let missing = Missing::of(&arguments, &configuration, Some(&stored));
         [missing.keep_live, missing.prune_created]
     }
 

@@ -6,20 +6,16 @@ use super::Arguments;
 use super::script::Script;
 use crate::Problem;
 
-pub(super) const SAME_NAMESPACE: &str = "SameNamespace";
+const SAME_NAMESPACE: &str = "SameNamespace";
 
 /// Sets the field for a new target. An existing one gets it only from the flag.
 pub(super) fn choose(
     arguments: &Arguments,
     is_new: bool,
-    is_known_to_crd: bool,
     spec: &mut Value,
     script: &mut Script,
 ) -> Result<(), Problem> {
     let (given, edits_values) = (arguments.side_effects.as_deref(), !spec["helm"].is_null());
-    if given == Some(SAME_NAMESPACE) && !is_known_to_crd {
-        return Err("--side-effects=SameNamespace needs a newer CRD of GitTarget; upgrade the operator and its CRDs first".to_owned().into());
-    }
     if !is_new {
         return Ok(());
     }
@@ -29,7 +25,7 @@ pub(super) fn choose(
             return Err("--side-effects needs a target that writes Helm values, and this one has no release; leave the flag out".to_owned().into());
         }
         Some(mode) => spec["helm"]["sideEffects"] = mode.into(),
-        None if edits_values && is_known_to_crd => {
+        None if edits_values => {
             spec["helm"]["sideEffects"] = SAME_NAMESPACE.into();
             script.comment("A Helm value may also change its release's other workloads in the editor's namespace, if she may change them herself. --side-effects=Refuse turns that off.");
         }
@@ -51,23 +47,18 @@ mod tests {
         arguments: Arguments,
     }
 
-    fn chosen(flags: &str, is_new: bool, is_known_to_crd: bool) -> Option<Value> {
+    fn chosen(flags: &str, is_new: bool) -> Option<Value> {
         let words = ["init"].into_iter().chain(flags.split_whitespace());
         let (arguments, mut script) = (Command::parse_from(words).arguments, Script::new([]));
         let mut spec = json!({"helm": {"values": "Edit"}});
-        choose(&arguments, is_new, is_known_to_crd, &mut spec, &mut script).ok()?;
+        choose(&arguments, is_new, &mut spec, &mut script).ok()?;
         Some(spec["helm"]["sideEffects"].take())
     }
 
     #[test]
-    fn only_a_new_target_gets_the_default_and_only_if_the_crd_has_it() {
-        assert_eq!(chosen("", true, true), Some(SAME_NAMESPACE.into()));
-        assert_eq!(
-            chosen("--side-effects=Refuse", true, true),
-            Some("Refuse".into())
-        );
-        assert_eq!(chosen("--apply --upgrade", false, true), Some(Value::Null));
-        assert_eq!(chosen("", true, false), Some(Value::Null));
-        assert_eq!(chosen("--side-effects=SameNamespace", true, false), None);
+    fn only_a_new_target_gets_the_default() {
+        assert_eq!(chosen("", true), Some(SAME_NAMESPACE.into()));
+        assert_eq!(chosen("--side-effects=Refuse", true), Some("Refuse".into()));
+        assert_eq!(chosen("--apply --upgrade", false), Some(Value::Null));
     }
 }

@@ -41,13 +41,12 @@ impl Override {
     }
 }
 
-/// Takes the answer of an operator. An older one lacks the view, and an older role the right to read it.
+/// Takes the answer of an operator. A role may lack the right to read it.
 pub(super) fn from_views(
     views: anyhow::Result<Vec<View<OverrideStatus>>>,
 ) -> anyhow::Result<Vec<Override>> {
     let views = match views {
         Err(error) => match error.downcast_ref() {
-            Some(Rejection(status)) if status.code == 404 => Vec::new(),
             Some(Rejection(status)) if status.code == 403 => {
                 crate::complain("overrides are not shown, because you may not list gitoverrides");
                 Vec::new()

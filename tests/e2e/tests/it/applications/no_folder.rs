@@ -117,6 +117,27 @@ fn a_target_for_one_folder_is_offered_what_it_lacks(company: &Company) -> Result
         .map(drop)
 }
 
+fn a_crd_that_lacks_a_setting_stops_init(company: &Company) -> Result<()> {
+    let crd = "crd/gittargets.configbutler.ai";
+    let field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/overrides";
+    let kept = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/later";
+    let rename = |from: &str, to: &str| {
+        let patch = json!([{"op": "move", "from": from, "path": to}]);
+        company.run(&format!("kubectl patch {crd} --type=json -p '{patch}'"))?;
+        let name = to.rsplit('/').next().unwrap_or_default();
+        let explain = format!("kubectl explain gittarget.spec.{name} > /dev/null && echo served");
+        company.wait_for(&explain, "served")
+    };
+
+    rename(field, kept)?;
+    let said = init(company, "--apply --yes")?;
+    ensure!(
+        said.contains("spec.overrides") && said.contains("upgrade the operator"),
+        "{said}"
+    );
+    rename(kept, field)
+}
+
 fn a_new_target_has_the_tenants_root_and_the_readmes_settings(company: &Company) -> Result<()> {
     let said = company.init("")?;
     let found = settings(company, OPERATOR_NAMESPACE)?;
@@ -147,6 +168,7 @@ fn a_tenants_repository_that_is_deployed_whole_gets_the_readmes_settings() -> Re
         .and_then(|()| a_root_that_a_tenant_may_have_created_is_only_named(&company))
         .and_then(|()| deploy_the_platform(&company))
         .and_then(|()| a_target_for_one_folder_is_offered_what_it_lacks(&company))
+        .and_then(|()| a_crd_that_lacks_a_setting_stops_init(&company))
         .and_then(|()| a_new_target_has_the_tenants_root_and_the_readmes_settings(&company));
     company.explain(result)
 }
