@@ -19,12 +19,12 @@ use super::explained::SupplierReport;
 use super::objects::{Types, read_standard_input_once};
 use super::plan::diagnostics;
 use super::report::{AnalyzeReport, BuildReport, BuiltReport, FolderReport, Issue, LayoutReport};
-use super::{Problem, Verdict, print};
+use super::{Exit, Problem, print};
 
 /// Files per scan batch. Small, so that large files do not leave the other threads idle.
 const PIECE: usize = 64;
 
-pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
+pub(super) fn run(arguments: &Analyze) -> Result<Exit, Problem> {
     check_folder(&arguments.folder)?;
     read_standard_input_once([("--crds", &arguments.crds[..])])?;
     let types = Types::read(&arguments.crds, &arguments.sensitive)?;
@@ -66,9 +66,9 @@ pub(super) fn run(arguments: &Analyze) -> Result<Verdict, Problem> {
     std::mem::forget((whole, disk));
     answer(&report, arguments.output)?;
     Ok(if report.folder.accepted {
-        Verdict::Fine
+        Exit::Fine
     } else {
-        Verdict::Refused
+        Exit::Refused
     })
 }
 

@@ -71,7 +71,7 @@ const NOTHING_PENDING: u8 = 5;
 
 /// How a command ended, when it could do its work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Verdict {
+enum Exit {
     Fine,
     /// Some of it has failed, and the errors are printed.
     Failed,
@@ -133,15 +133,15 @@ pub fn report_schemas() -> [(&'static str, serde_json::Value); 5] {
     ]
 }
 
-fn exit(result: Result<Verdict, Problem>, failed: u8) -> ExitCode {
+fn exit(result: Result<Exit, Problem>, failed: u8) -> ExitCode {
     let code = match result {
-        Ok(Verdict::Fine) => return ExitCode::SUCCESS,
-        Ok(Verdict::Failed) => failed,
-        Ok(Verdict::Different) => DIFFERENT,
-        Ok(Verdict::Refused) => REFUSED,
-        Ok(Verdict::Incomplete) => INCOMPLETE,
-        Ok(Verdict::Unconfirmed) => UNCONFIRMED,
-        Ok(Verdict::NothingPending) => NOTHING_PENDING,
+        Ok(Exit::Fine) => return ExitCode::SUCCESS,
+        Ok(Exit::Failed) => failed,
+        Ok(Exit::Different) => DIFFERENT,
+        Ok(Exit::Refused) => REFUSED,
+        Ok(Exit::Incomplete) => INCOMPLETE,
+        Ok(Exit::Unconfirmed) => UNCONFIRMED,
+        Ok(Exit::NothingPending) => NOTHING_PENDING,
         Err(Problem::Input(problems)) => {
             for problem in problems {
                 complain(&problem);

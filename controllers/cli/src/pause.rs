@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::{Cluster, KubeconfigFlags, collection, selector};
 use crate::commands::own_name;
-use crate::{Problem, Verdict, complain, print};
+use crate::{Exit, Problem, complain, print};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -60,7 +60,7 @@ pub(crate) enum Action {
 /// A type as it was typed, with one name or else all objects that the selector matches.
 type Operand<'a> = (&'a str, Option<ObjectName>);
 
-pub(crate) fn run(action: Action, arguments: &Arguments) -> Result<Verdict, Problem> {
+pub(crate) fn run(action: Action, arguments: &Arguments) -> Result<Exit, Problem> {
     let operands = operands(&arguments.objects, arguments.selector.is_some())?;
     if action == Action::Resume && arguments.duration.is_some() {
         return Err("--for is a flag of pause".to_owned().into());
@@ -103,7 +103,7 @@ pub(crate) fn run(action: Action, arguments: &Arguments) -> Result<Verdict, Prob
     complain("Waiting to resume them. If this command ends earlier, they stay paused.");
     std::thread::sleep(duration);
     let mut run = start(Action::Resume);
-    run.has_failed = verdict == Verdict::Failed;
+    run.has_failed = verdict == Exit::Failed;
     for (served, type_name, name) in objects {
         run.patch(served, type_name, name)?;
     }
@@ -276,7 +276,7 @@ impl Run<'_> {
         }
     }
 
-    fn finish(self) -> Result<Verdict, Problem> {
+    fn finish(self) -> Result<Exit, Problem> {
         match self.action {
             _ if self.done.is_empty() && self.has_failed => {}
             Action::Pause if self.done.is_empty() => {
@@ -306,9 +306,9 @@ impl Run<'_> {
             )),
         }
         Ok(if self.has_failed {
-            Verdict::Failed
+            Exit::Failed
         } else {
-            Verdict::Fine
+            Exit::Fine
         })
     }
 }

@@ -23,9 +23,9 @@ use super::report::{
     PlanReport,
 };
 use super::write::write_all;
-use super::{Problem, Verdict, complain, interrupt, print};
+use super::{Exit, Problem, complain, interrupt, print};
 
-pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
+pub(super) fn run(arguments: &Plan) -> Result<Exit, Problem> {
     let inputs = read_inputs(arguments)?;
     check_folder(&arguments.repository).map_err(|problem| format!("--repository {problem}"))?;
     let policy = &inputs.policy;
@@ -68,9 +68,9 @@ pub(super) fn run(arguments: &Plan) -> Result<Verdict, Problem> {
         .diagnostics
         .extend(folder.unreadable_file().map(|it| it.to_string()));
     let verdict = if report.folder.accepted && report.refusals.is_empty() {
-        Verdict::Fine
+        Exit::Fine
     } else {
-        Verdict::Refused
+        Exit::Refused
     };
     answer(&report, arguments.output)?;
     if arguments.write {

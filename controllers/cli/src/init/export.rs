@@ -8,7 +8,7 @@ use super::installation::{Installation, referenced};
 use super::objects::{self, items};
 use super::{Arguments, unmet};
 use crate::cluster::Cluster;
-use crate::{Problem, Verdict, complain};
+use crate::{Exit, Problem, complain};
 
 const GRANTS: [&str; 2] = ["allowedGitTargets", "allowedApplierClaims"];
 
@@ -17,7 +17,7 @@ pub(super) fn print(
     cluster: &Cluster,
     configuration: &Configuration,
     installation: Option<&Installation>,
-) -> Result<Verdict, Problem> {
+) -> Result<Exit, Problem> {
     let target = configuration.reference();
     let installation = installation.ok_or_else(|| {
         anyhow!("GitTarget {target} does not exist; run init --apply first, or pass --name")
@@ -49,7 +49,7 @@ pub(super) fn print(
     complain(
         "From then on, the applier undoes what init --apply changes, unless you export and commit it again.",
     );
-    Ok(Verdict::Fine)
+    Ok(Exit::Fine)
 }
 
 fn portable(object: &Value) -> Value {

@@ -58,9 +58,9 @@ use self::script::Script;
 use self::setup::Setup;
 use crate::checkout::Checkout;
 use crate::cluster::{Cluster, ClusterFlags};
-use crate::{Problem, Verdict, complain, print};
+use crate::{Exit, Problem, complain, print};
 
-pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
     let blank = Script::new(kubectl_flags(&arguments.cluster));
     let mut script = blank.clone();
     let (cluster, mut configuration) = derive(arguments, &mut script)?;
@@ -125,7 +125,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
     setup.print(&configuration, &mut script);
     print(&documents(&configuration.objects(setup.owner.as_ref())))?;
     complain(&script.text());
-    Ok(Verdict::Fine)
+    Ok(Exit::Fine)
 }
 
 /// Reads the checkout and the cluster, and returns what a first run would create.

@@ -47,7 +47,7 @@ use crate::plan::print_json;
 use crate::progress::Progress;
 use crate::report::PullReport;
 use crate::write::write_all;
-use crate::{Problem, Verdict, interrupt, plan_inputs};
+use crate::{Exit, Problem, interrupt, plan_inputs};
 
 /// What the builds of one command share.
 #[derive(Clone)]
@@ -157,7 +157,7 @@ impl Run<'_> {
     }
 }
 
-pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
+pub(crate) fn diff(arguments: &Diff) -> Result<Exit, Problem> {
     let (flags, comparison) = (&arguments.comparison, compare(&arguments.comparison)?);
     let (report, summary) = (&comparison.report, comparison.summary(flags));
     match flags.output {
@@ -166,17 +166,17 @@ pub(crate) fn diff(arguments: &Diff) -> Result<Verdict, Problem> {
     }
 
     Ok(if !report.plan.folder.accepted {
-        Verdict::Refused
+        Exit::Refused
     } else if !comparison.is_complete {
-        Verdict::Incomplete
+        Exit::Incomplete
     } else if comparison.is_clean() {
-        Verdict::Fine
+        Exit::Fine
     } else {
-        Verdict::Different
+        Exit::Different
     })
 }
 
-pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
+pub(crate) fn run(arguments: &Pull) -> Result<Exit, Problem> {
     let comparison = compare(&arguments.comparison)?;
     let summary = comparison.summary(&arguments.comparison);
     let Comparison {
@@ -210,11 +210,11 @@ pub(crate) fn run(arguments: &Pull) -> Result<Verdict, Problem> {
     let plan = &report.diff.plan;
     Ok(
         if !plan.folder.accepted || !plan.refusals.is_empty() || !uncommitted.is_empty() {
-            Verdict::Refused
+            Exit::Refused
         } else if is_complete {
-            Verdict::Fine
+            Exit::Fine
         } else {
-            Verdict::Incomplete
+            Exit::Incomplete
         },
     )
 }

@@ -19,7 +19,7 @@ use model::{Namespace, ObjectName};
 
 use self::session::Session;
 use crate::cluster::KubeconfigFlags;
-use crate::{Problem, Verdict, complain, print};
+use crate::{Exit, Problem, complain, print};
 
 const CODES: &str =
     "Standard output has the commit id and, on a second line, the URL of its pull request.
@@ -64,7 +64,7 @@ pub struct Arguments {
     namespace: Option<Namespace>,
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
     let (runtime, user) = arguments.access.client()?;
     let outcome = runtime.block_on(async {
         let default = Duration::from_mins(if arguments.wait { 10 } else { 1 });

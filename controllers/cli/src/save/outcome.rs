@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 
 use super::changes::{Change, ChangeList};
-use crate::{Problem, Verdict};
+use crate::{Exit, Problem};
 
 const MAX_LISTED: usize = 10;
 
@@ -43,10 +43,10 @@ impl Outcome {
 
     /// Returns whether waiting longer would add nothing.
     pub(super) fn is_settled(&self) -> bool {
-        !self.awaits_pull_request() && !matches!(self.verdict(), Ok(Verdict::Unconfirmed))
+        !self.awaits_pull_request() && !matches!(self.verdict(), Ok(Exit::Unconfirmed))
     }
 
-    pub(super) fn verdict(&self) -> Result<Verdict, Problem> {
+    pub(super) fn verdict(&self) -> Result<Exit, Problem> {
         if let Some(ready) = self.ready().filter(|_| self.is_rejected()) {
             return Err(anyhow!("nothing was saved: {}", ready.message).into());
         }
@@ -76,13 +76,13 @@ impl Outcome {
             || self.awaits_rollout()
             || recent.iter().any(|it| it.status.at.state == "Pending");
         Ok(if is_unwritten {
-            Verdict::Refused
+            Exit::Refused
         } else if is_open || !self.is_finished() {
-            Verdict::Unconfirmed
+            Exit::Unconfirmed
         } else if self.has_saved() || self.commit().is_some() {
-            Verdict::Fine
+            Exit::Fine
         } else {
-            Verdict::NothingPending
+            Exit::NothingPending
         })
     }
 

@@ -145,7 +145,7 @@ impl Session {
             let waited = finished_at.get_or_insert_with(Instant::now).elapsed();
             self.read_target(outcome).await;
             // This save may have ended what the status still reports.
-            let is_refused = matches!(outcome.verdict(), Ok(crate::Verdict::Refused));
+            let is_refused = matches!(outcome.verdict(), Ok(crate::Exit::Refused));
             let is_current = (outcome.changes.is_some() && !is_refused) || waited >= STATUS_LAG;
             if (is_current && outcome.is_settled()) || waited >= SETTLE_TIMEOUT {
                 return Ok(());

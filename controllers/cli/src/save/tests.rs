@@ -1,7 +1,7 @@
 use serde_json::{Value, from_value, json};
 
 use super::outcome::Outcome;
-use crate::Verdict::{Fine, NothingPending, Refused, Unconfirmed};
+use crate::Exit::{Fine, NothingPending, Refused, Unconfirmed};
 
 const NOW: &str = "2026-01-01T12:00:00Z";
 

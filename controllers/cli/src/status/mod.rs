@@ -22,7 +22,7 @@ pub(crate) use self::report::{StatusReport, entries_of};
 use self::text::Layout;
 use crate::cluster::{ApplierFlags, Cluster, KubeconfigFlags, Rejection};
 use crate::views::{Object, Preview};
-use crate::{Problem, Verdict, complain, print, views};
+use crate::{Exit, Problem, complain, print, views};
 
 /// How many previews of a suspended target get their diff.
 const MAX_DIFFS: usize = 30;
@@ -72,7 +72,7 @@ enum Found {
     NoEdits(String),
 }
 
-pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
+pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
     let cluster = arguments.access.connect(arguments.appliers.clone())?;
     let cluster = match arguments.object.is_empty() && !arguments.all_namespaces {
         true => cluster.with_registered_names()?,
@@ -103,7 +103,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Verdict, Problem> {
             if last.is_some()
                 && std::io::Write::write_all(&mut std::io::stdout(), separator.as_bytes()).is_err()
             {
-                return Ok(Verdict::Fine);
+                return Ok(Exit::Fine);
             }
             show(arguments, &found)?;
             last = Some(content);
@@ -130,12 +130,12 @@ fn read(arguments: &Arguments, cluster: &Cluster) -> Result<Found, Problem> {
     }
 }
 
-fn show(arguments: &Arguments, found: &Found) -> Result<Verdict, Problem> {
+fn show(arguments: &Arguments, found: &Found) -> Result<Exit, Problem> {
     let report = match found {
         Found::Report(report) => report,
         Found::NoEdits(message) => {
             complain(message);
-            return Ok(Verdict::Failed);
+            return Ok(Exit::Failed);
         }
     };
     let is_wide = arguments.output == "wide";
@@ -155,8 +155,8 @@ fn show(arguments: &Arguments, found: &Found) -> Result<Verdict, Problem> {
         },
     )?;
     Ok(match report.is_fine() {
-        true => Verdict::Fine,
-        false => Verdict::Refused,
+        true => Exit::Fine,
+        false => Exit::Refused,
     })
 }
 

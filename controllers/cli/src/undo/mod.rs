@@ -17,7 +17,7 @@ pub(crate) use self::change::Action;
 use self::record::{Change, Choice};
 use crate::cluster::{Cluster, KubeconfigFlags, Rejection, collection};
 use crate::pause::{one_object, served_type};
-use crate::{Problem, Verdict, complain, print, prompt, views};
+use crate::{Exit, Problem, complain, print, prompt, views};
 
 /// Every target takes a manager of kubectl for an editor.
 const FIELD_MANAGER: &str = "kubectl-reverser";
@@ -86,11 +86,11 @@ struct Object<'a> {
     name: &'a ObjectName,
 }
 
-pub(crate) fn undo(arguments: &Arguments) -> Result<Verdict, Problem> {
+pub(crate) fn undo(arguments: &Arguments) -> Result<Exit, Problem> {
     run(Action::Undo, arguments, (None, None))
 }
 
-pub(crate) fn repeat(arguments: &Repeat) -> Result<Verdict, Problem> {
+pub(crate) fn repeat(arguments: &Repeat) -> Result<Exit, Problem> {
     let destination = (
         arguments.to_context.as_ref(),
         arguments.to_namespace.as_ref(),
@@ -102,7 +102,7 @@ fn run(
     action: Action,
     arguments: &Arguments,
     (to_context, to_namespace): (Option<&String>, Option<&Namespace>),
-) -> Result<Verdict, Problem> {
+) -> Result<Exit, Problem> {
     let (type_name, name) = one_object(&arguments.object)?;
     let cluster = arguments.access.connect(Default::default())?;
     let mut served = served_type(&cluster, type_name)?;
@@ -144,9 +144,9 @@ fn run(
     destination.change(action, &edits, arguments.yes, if_unchanged.as_deref())
 }
 
-fn stop(reason: &str) -> Verdict {
+fn stop(reason: &str) -> Exit {
     complain(&format!("nothing is changed: {reason}").replace(char::is_control, " "));
-    Verdict::Refused
+    Exit::Refused
 }
 
 impl Object<'_> {
@@ -270,7 +270,7 @@ impl Object<'_> {
         edits: &[Change],
         is_confirmed: bool,
         if_unchanged: Option<&str>,
-    ) -> Result<Verdict, Problem> {
+    ) -> Result<Exit, Problem> {
         let (operand, namespace) = (self.operand(), self.namespace);
         let (objects, name) = (collection(self.served, namespace), self.name.as_str());
         let send = |request: Result<_, _>| self.cluster.request(request?);
@@ -286,7 +286,7 @@ impl Object<'_> {
                     if let Some(reason) = if_unchanged {
                         return Ok(stop(reason));
                     }
-                    return print(&format!("{operand} unchanged\n")).map(|()| Verdict::Fine);
+                    return print(&format!("{operand} unchanged\n")).map(|()| Exit::Fine);
                 }
                 Ok(steps) if shown.as_ref().is_none_or(|it| *it == steps) => steps,
                 Ok(_) => return Ok(stop("somebody has changed those fields meanwhile")),
@@ -300,7 +300,7 @@ impl Object<'_> {
                 );
                 if !is_confirmed && !prompt::confirm(&question) {
                     complain("nothing is changed; answer yes, or pass --yes");
-                    return Ok(Verdict::Unconfirmed);
+                    return Ok(Exit::Unconfirmed);
                 }
             }
             shown = Some(steps);
@@ -312,7 +312,7 @@ impl Object<'_> {
                 ..PatchParams::default()
             };
             match send(objects.patch(name, &options, &Patch::Merge(patch))) {
-                Ok(_) => return print(&format!("{operand} patched\n")).map(|()| Verdict::Fine),
+                Ok(_) => return print(&format!("{operand} patched\n")).map(|()| Exit::Fine),
                 Err(error) if matches!(error.downcast_ref(), Some(Rejection(it)) if it.code == 409) =>
                     {}
                 Err(error) => return Err(error.into()),

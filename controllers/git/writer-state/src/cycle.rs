@@ -165,7 +165,7 @@ impl CycleOutcome {
         &self,
         target: &TargetKey,
         request: &CycleRequest,
-    ) -> impl Iterator<Item = &Verdict> {
+    ) -> impl Iterator<Item = &DraftPlan> {
         let drafts = request.drafts.iter().zip(&self.drafts);
         drafts.filter_map(move |(draft, decided)| match &decided.result {
             DraftResult::Classified(verdict) if draft.target_key() == target => Some(&**verdict),
@@ -283,12 +283,12 @@ pub enum DraftResult {
     /// The target is suspended, so nothing was planned.
     Suspended,
     /// Each object was classified.
-    Classified(Box<Verdict>),
+    Classified(Box<DraftPlan>),
 }
 
 /// Classification of a draft's objects.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct DraftPlan {
     /// The committed write; `None` if nothing differs from the branch.
     pub write: Option<PendingWrite>,
     /// Objects that could not be written.

@@ -9,7 +9,7 @@ use status_store::metrics::{Family, FamilySpec, RegisterError, Registrar};
 use status_store::{BranchView, DirectoryReader, IntakeState, JournalState, Publication};
 
 use crate::cycle::tally::placement_refusal;
-use crate::cycle::{CycleOutcome, DraftResult, Replay, Verdict};
+use crate::cycle::{CycleOutcome, DraftPlan, DraftResult, Replay};
 use crate::effect::DropReason;
 use crate::state::{Draft, PendingWrite, WriteSource};
 
@@ -558,7 +558,7 @@ impl BranchMetrics {
         }
     }
 
-    fn note_verdict(&self, target: &TargetKey, verdict: &Verdict) {
+    fn note_verdict(&self, target: &TargetKey, verdict: &DraftPlan) {
         let of_type = |family: &Family<IntCounter, 5>, of: &TypeId, label: &str, count: u64| {
             let labels = [
                 target.namespace.as_str(),

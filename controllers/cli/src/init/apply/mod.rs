@@ -16,7 +16,7 @@ use super::update::{self, Change};
 use super::{Arguments, objects, preview, unmet};
 use crate::cluster::Cluster;
 use crate::commands::own_name;
-use crate::{Problem, Verdict, complain, coverage, prompt};
+use crate::{Exit, Problem, complain, coverage, prompt};
 
 const REQUESTED_AT: &str = "reconcile.configbutler.ai/requestedAt";
 
@@ -43,14 +43,14 @@ struct Secrets {
 
 impl Run<'_> {
     /// `script` is empty, and prints the commands for what cannot be done here.
-    pub(super) fn run(mut self, mut login: Login, script: &Script) -> Result<Verdict, Problem> {
+    pub(super) fn run(mut self, mut login: Login, script: &Script) -> Result<Exit, Problem> {
         let changes = self.changes(self.arguments.upgrade);
         self.check_flags(&changes)?;
         self.check_grants(script.clone())?;
         let secrets = self.secrets(&mut login)?;
         if !self.confirm(&changes) {
             complain("Nothing was changed. Run the command again to be asked; --yes does not ask.");
-            return Ok(Verdict::Unconfirmed);
+            return Ok(Exit::Unconfirmed);
         }
 
         self.carry_out(&secrets, &changes, script).map_err(|failure| {
@@ -149,7 +149,7 @@ impl Run<'_> {
         secrets: &Secrets,
         changes: &[Change],
         script: &Script,
-    ) -> anyhow::Result<Verdict> {
+    ) -> anyhow::Result<Exit> {
         self.store(secrets)?;
         for grant in &self.setup.grants {
             match grant.list {
@@ -172,7 +172,7 @@ impl Run<'_> {
             complain(&format!(
                 "The target does not cover {roots}; --root adds a root."
             ));
-            Verdict::Unconfirmed
+            Exit::Unconfirmed
         }))
     }
 
@@ -181,7 +181,7 @@ impl Run<'_> {
         target: &GitTarget,
         changes: &[Change],
         was_running: bool,
-    ) -> anyhow::Result<Verdict> {
+    ) -> anyhow::Result<Exit> {
         if self
             .changes(true)
             .iter()
@@ -199,13 +199,13 @@ impl Run<'_> {
                 "GitTarget {at} is running; see {} status",
                 own_name()
             ));
-            return Ok(Verdict::Fine);
+            return Ok(Exit::Fine);
         }
         if !self.awaits_preview()? {
             complain(&format!(
                 "GitTarget {at} stays suspended, because somebody else has set spec.suspend."
             ));
-            return Ok(Verdict::Unconfirmed);
+            return Ok(Exit::Unconfirmed);
         }
         self.review_and_resume(target, was_running)
     }
@@ -324,11 +324,7 @@ impl Run<'_> {
         }
     }
 
-    fn review_and_resume(
-        &mut self,
-        target: &GitTarget,
-        was_running: bool,
-    ) -> anyhow::Result<Verdict> {
+    fn review_and_resume(&mut self, target: &GitTarget, was_running: bool) -> anyhow::Result<Exit> {
         let at = self.configuration.reference();
         let (summary, differences) = preview::summary(self.cluster, &at)
             .map_err(|error| anyhow!("cannot read the preview: {error:#}"))?;
@@ -345,7 +341,7 @@ impl Run<'_> {
                 "Nothing is written during the trial. `{0} status` shows what each edit would commit, and `{0} init --apply` ends the trial.",
                 own_name()
             ));
-            return Ok(Verdict::Fine);
+            return Ok(Exit::Fine);
         }
         if self.stays_read_only(target)? {
             return Err(anyhow!(
@@ -357,7 +353,7 @@ impl Run<'_> {
             complain(&format!(
                 "GitTarget {at} stays suspended. Run the command again to resume it; --yes does not ask."
             ));
-            return Ok(Verdict::Unconfirmed);
+            return Ok(Exit::Unconfirmed);
         }
 
         self.patch_target(json!({"suspend": false}))?;
@@ -368,7 +364,7 @@ impl Run<'_> {
             "Edits are committed from now on; see {} status",
             own_name()
         ));
-        Ok(Verdict::Fine)
+        Ok(Exit::Fine)
     }
 
     pub(super) fn patch_target(&self, spec: Value) -> anyhow::Result<()> {

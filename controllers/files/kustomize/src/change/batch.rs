@@ -6,7 +6,7 @@ use model::{FileTree, FolderPath, IssueKind, Refusal, RepoPath};
 use serde_json::Value;
 
 use super::route::Router;
-use super::target::{self, DesiredValue, Edit};
+use super::target::{self, DesiredValue, InputEdit};
 use super::trial::{Expected, Trial};
 use super::{Changed, DesiredChange, Scope, delta, in_place, marker, position, refuse, text};
 use crate::load::Loader;
@@ -137,7 +137,7 @@ fn route_or_retry(
 struct Routed {
     refused: BTreeMap<usize, Refusal>,
     expected: BTreeMap<usize, Expected>,
-    routes: BTreeMap<usize, Vec<Edit>>,
+    routes: BTreeMap<usize, Vec<InputEdit>>,
     /// The changes whose documents gain or lose their namespace field.
     respelled: Vec<usize>,
     /// The changes whose new image name goes to an entry.
@@ -194,7 +194,7 @@ fn route_all(
 }
 
 /// Adjusts the desired value after the document gains or loses its namespace. A namespace set by a kustomization stays.
-fn respell(wanted: &mut Value, object: &Rendered, edit: &Edit) {
+fn respell(wanted: &mut Value, object: &Rendered, edit: &InputEdit) {
     let metadata = object.node.get("metadata");
     let rendered = metadata.and_then(|metadata| metadata.get("namespace"));
     let is_given = rendered.is_some_and(|node| !matches!(node.supplier, Supplier::Document(_)));
@@ -213,16 +213,17 @@ fn respell(wanted: &mut Value, object: &Rendered, edit: &Edit) {
 }
 
 /// Finds changes that need different values in the same input.
-fn conflicts(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<(usize, Edit)> {
-    let mut said: BTreeMap<_, Vec<(usize, &Edit)>> = BTreeMap::new();
+fn conflicts(routes: &BTreeMap<usize, Vec<InputEdit>>) -> Vec<(usize, InputEdit)> {
+    let mut said: BTreeMap<_, Vec<(usize, &InputEdit)>> = BTreeMap::new();
     for (index, edit) in routes
         .iter()
         .flat_map(|(index, edits)| edits.iter().map(|edit| (*index, edit)))
     {
         said.entry(&edit.target).or_default().push((index, edit));
     }
-    let disagree =
-        |edits: &&Vec<(usize, &Edit)>| edits.iter().any(|(_, edit)| edit.says != edits[0].1.says);
+    let disagree = |edits: &&Vec<(usize, &InputEdit)>| {
+        edits.iter().any(|(_, edit)| edit.says != edits[0].1.says)
+    };
     let edits = said.values().filter(disagree).flatten();
     edits
         .map(|(index, edit)| (*index, (*edit).clone()))
@@ -230,7 +231,7 @@ fn conflicts(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<(usize, Edit)> {
 }
 
 /// Groups changes that share an input, ordered by the first of each group.
-fn components(routes: &BTreeMap<usize, Vec<Edit>>) -> Vec<BTreeSet<usize>> {
+fn components(routes: &BTreeMap<usize, Vec<InputEdit>>) -> Vec<BTreeSet<usize>> {
     let mut groups: Vec<(BTreeSet<usize>, BTreeSet<&target::Target>)> = Vec::new();
     for (index, edits) in routes.iter().filter(|(_, edits)| !edits.is_empty()) {
         let mut members = BTreeSet::from([*index]);

@@ -11,7 +11,7 @@ use super::delta::{Delta, Difference, deltas, spelled};
 use super::refuse;
 use super::scope::Scope;
 use super::source::{Source, below, children, way_in};
-use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
+use super::target::{DesiredValue, FileLocation, InputEdit, Part, Target, Written};
 use crate::cache::{Cache, index};
 use crate::graph::{Graph, Reader};
 use crate::load::Loader;
@@ -38,7 +38,7 @@ pub(super) struct Route<'o, 'r> {
     pub(super) router: &'o mut Router<'r>,
     pub(super) object: &'r Rendered,
     source: Option<Source>,
-    pub(super) edits: Vec<Edit>,
+    pub(super) edits: Vec<InputEdit>,
 }
 
 /// Why the inputs of an object are not found.
@@ -91,7 +91,7 @@ impl<'r> Router<'r> {
         &mut self,
         at: usize,
         wanted: &Value,
-    ) -> Result<Result<Vec<Edit>, Box<Refusal>>, ReadError> {
+    ) -> Result<Result<Vec<InputEdit>, Box<Refusal>>, ReadError> {
         let object = &self.render.objects[at];
         let wanted = self.render.with_written_names(wanted, Some(object));
         let deltas = deltas(object.written(), &wanted);
@@ -154,17 +154,17 @@ impl<'r> Router<'r> {
     pub(super) fn namespace(
         &mut self,
         at: usize,
-        edits: &[Edit],
+        edits: &[InputEdit],
         key: &ObjectKey,
         names_it: bool,
-    ) -> Result<Option<Edit>, ReadError> {
+    ) -> Result<Option<InputEdit>, ReadError> {
         let object = &self.render.objects[at];
         let (Some(namespace), Some((path, position))) =
             (&key.namespace, self.render.position(object))
         else {
             return Ok(None);
         };
-        let is_own = |edit: &Edit| match &edit.target.place {
+        let is_own = |edit: &InputEdit| match &edit.target.place {
             FileLocation::Value(written) => {
                 edit.target.file == *path
                     && written.document == position.document
@@ -191,7 +191,7 @@ impl<'r> Router<'r> {
             file: path.clone(),
             place: FileLocation::Value(written),
         };
-        Ok(Some(Edit { target, says }))
+        Ok(Some(InputEdit { target, says }))
     }
 
     /// Returns the document of an object; `None` if it was generated or is in a nested `List`.
@@ -362,7 +362,7 @@ impl Route<'_, '_> {
     /// Records an edit of an input.
     pub(super) fn note(&mut self, file: RepoPath, place: FileLocation, says: DesiredValue) {
         let target = Target { file, place };
-        let edit = Edit { target, says };
+        let edit = InputEdit { target, says };
         if !self.edits.contains(&edit) {
             self.edits.push(edit);
         }

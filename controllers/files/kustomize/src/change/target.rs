@@ -7,7 +7,7 @@ use super::delta::Steps;
 
 /// An edit of one input.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Edit {
+pub(super) struct InputEdit {
     pub(super) target: Target,
     /// Its new value.
     pub(super) says: DesiredValue,

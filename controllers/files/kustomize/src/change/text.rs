@@ -7,7 +7,7 @@ use model::{Location, RepoPath};
 use serde_json::{Map, Value, json};
 
 use super::delta::spelled;
-use super::target::{DesiredValue, Edit, FileLocation, Part, Placed, Written};
+use super::target::{DesiredValue, FileLocation, InputEdit, Part, Placed, Written};
 use crate::generator::edit;
 use crate::image_reference::ImageReference;
 use yaml::{FieldLines, FieldPath, Step};
@@ -20,7 +20,11 @@ pub(super) struct Failure {
 }
 
 /// Returns the content of a file with the edits applied. All other bytes are preserved.
-pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result<Vec<u8>, Failure> {
+pub(super) fn edited(
+    path: &RepoPath,
+    content: &[u8],
+    edits: &[&InputEdit],
+) -> Result<Vec<u8>, Failure> {
     let values: Vec<(&Written, &DesiredValue)> = edits
         .iter()
         .filter_map(|edit| match &edit.target.place {
@@ -49,7 +53,7 @@ pub(super) fn edited(path: &RepoPath, content: &[u8], edits: &[&Edit]) -> Result
 }
 
 /// Returns the location of an input.
-pub(super) fn place(edit: &Edit, content: &[u8]) -> Location {
+pub(super) fn place(edit: &InputEdit, content: &[u8]) -> Location {
     let line = match &edit.target.place {
         FileLocation::Value(written) => yaml::encoding::decode(content).and_then(|text| {
             let field = FieldPath::of_steps(written.way.clone());
@@ -72,7 +76,7 @@ pub(super) fn place(edit: &Edit, content: &[u8]) -> Location {
 }
 
 /// Edits a generator input from the end backwards, so that offsets stay valid.
-fn input(content: &[u8], edits: &[&Edit]) -> Option<Vec<u8>> {
+fn input(content: &[u8], edits: &[&InputEdit]) -> Option<Vec<u8>> {
     let mut edits = edits.to_vec();
     edits.sort_by_key(|edit| match edit.target.place {
         FileLocation::Line(start) => (0, std::cmp::Reverse(start)),

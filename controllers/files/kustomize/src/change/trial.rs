@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::delta::{deltas, spelled};
 use super::refuse;
-use super::target::Edit;
+use super::target::InputEdit;
 use super::text::{edited, place};
 use crate::cache::Cache;
 use crate::fidelity::keep_derived;
@@ -31,7 +31,7 @@ pub(super) struct Trial<'t> {
     pub(super) root: &'t FolderPath,
     pub(super) render: &'t Render,
     pub(super) expected: &'t BTreeMap<usize, Expected>,
-    pub(super) routes: &'t BTreeMap<usize, Vec<Edit>>,
+    pub(super) routes: &'t BTreeMap<usize, Vec<InputEdit>>,
     pub(super) cache: &'t mut Cache,
 }
 
@@ -84,9 +84,9 @@ impl Trial<'_> {
     fn attempt(
         &mut self,
         desired_changes: &BTreeSet<usize>,
-        blamed: &Edit,
+        blamed: &InputEdit,
     ) -> Result<Attempt, BuildError> {
-        let mut edits: BTreeMap<&RepoPath, Vec<&Edit>> = BTreeMap::new();
+        let mut edits: BTreeMap<&RepoPath, Vec<&InputEdit>> = BTreeMap::new();
         for edit in desired_changes
             .iter()
             .filter_map(|wish| self.routes.get(wish))

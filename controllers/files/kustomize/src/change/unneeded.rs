@@ -8,7 +8,7 @@ use serde_json::{Map, Value};
 
 use super::delta::Steps;
 use super::marker::{self, IDENTITY, at, children};
-use super::target::{DesiredValue, Edit, FileLocation, Part, Target, Written};
+use super::target::{DesiredValue, FileLocation, InputEdit, Part, Target, Written};
 use super::{Changed, DesiredChange, in_place, position, text};
 use crate::load::Loader;
 use crate::overlay::Overlay;
@@ -249,7 +249,7 @@ fn without(file: &RepoPath, content: &[u8], path: &[Step]) -> Option<Vec<u8>> {
         let after = text::edited(
             file,
             content,
-            &[&Edit {
+            &[&InputEdit {
                 target,
                 says: DesiredValue::Nothing,
             }],

@@ -11,7 +11,7 @@ use super::Work;
 use super::earlier::{Earlier, MAX_VERSIONS};
 use super::versions::Version;
 use crate::conflicts::{
-    self, Committer, Git, RECENT_COMMITS, Range, Rendering, Step, Subject, Verdict,
+    self, Committer, FieldDecision, Git, RECENT_COMMITS, Range, Rendering, Step, Subject,
 };
 use crate::doubts::refusal;
 
@@ -127,7 +127,7 @@ impl Earlier<'_> {
             );
             let mut rest = Vec::new();
             for (field, verdict) in resolution.verdicts() {
-                if matches!(verdict, Verdict::Unchanged(_)) && !is_listed {
+                if matches!(verdict, FieldDecision::Unchanged(_)) && !is_listed {
                     differences.unchanged.insert((id.clone(), field.clone()));
                 }
                 match verdict {
@@ -138,9 +138,9 @@ impl Earlier<'_> {
                             .or_insert_with(|| may_be_ahead(edit, field, resolution.yields_to()));
                         continue;
                     }
-                    Verdict::Superseded => continue,
-                    Verdict::Unchanged(_) if is_listed && self.live.is_some() => continue,
-                    Verdict::Merged(text) | Verdict::Unchanged(Some(text)) => {
+                    FieldDecision::Superseded => continue,
+                    FieldDecision::Unchanged(_) if is_listed && self.live.is_some() => continue,
+                    FieldDecision::Merged(text) | FieldDecision::Unchanged(Some(text)) => {
                         work.merged.push((id.clone(), field.clone(), text.clone()));
                     }
                     _ => {}

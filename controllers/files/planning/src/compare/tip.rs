@@ -11,7 +11,7 @@ use model::{CommitId, DesiredObject, Edit, FieldPath, ReadError, ResourceId};
 use super::evidence::{Differences, Evidence, MAY_BE_OLD, MISSING, expires, hidden_edits};
 use super::working_copy::{self, History};
 use crate::autoscalers::replicas;
-use crate::conflicts::Verdict;
+use crate::conflicts::FieldDecision;
 use crate::{Doubt, Input, Planner};
 
 /// Objects, each with a commit.
@@ -225,10 +225,12 @@ fn resolve_conflicts(
     for ((one, (edit, _)), resolution) in open.iter_mut().zip(edits).zip(resolutions) {
         for (field, verdict) in resolution.verdicts() {
             let evidence = match verdict {
-                Verdict::Unchanged(Some(_)) if edit.applier().is_some() => &Evidence::Automatic,
-                Verdict::Unchanged(Some(_)) | Verdict::EarlierCommit => &MAY_BE_OLD,
+                FieldDecision::Unchanged(Some(_)) if edit.applier().is_some() => {
+                    &Evidence::Automatic
+                }
+                FieldDecision::Unchanged(Some(_)) | FieldDecision::EarlierCommit => &MAY_BE_OLD,
                 // The commit that was applied may be missing.
-                Verdict::Written(_)
+                FieldDecision::Written(_)
                     if field.parent().is_some() && one.applied.contains(field) && *is_shallow =>
                 {
                     &MAY_BE_OLD

@@ -14,7 +14,7 @@ pub(crate) mod tests;
 use model::{CommitId, Edit, FieldPath, Leftover, ResourceId, Timing};
 
 pub use rendering::Rendering;
-pub use resolution::{Resolution, Verdict};
+pub use resolution::{FieldDecision, Resolution};
 pub use rule::resolve;
 
 /// How many commits count as recent.

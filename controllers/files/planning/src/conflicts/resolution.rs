@@ -10,7 +10,7 @@ const NAMED_FIELDS: usize = 10;
 
 /// The row of the table that applies to a field. Not `Debug`, because it may have a text.
 #[derive(Clone, PartialEq)]
-pub enum Verdict {
+pub enum FieldDecision {
     /// The planner refuses it.
     NotFromGit,
     /// The tip has the new value, or this text, which includes the changed lines.
@@ -31,7 +31,7 @@ pub enum Verdict {
     Overwrites(Option<CommitId>),
 }
 
-impl Verdict {
+impl FieldDecision {
     /// Returns whether the field is taken out of the edit.
     pub fn is_skipped(&self) -> bool {
         self.keeps_git() || *self == Self::Superseded
@@ -52,7 +52,7 @@ impl Verdict {
 
 /// The verdicts on one change. The root field stands for all of it.
 pub struct Resolution {
-    verdicts: Vec<(FieldPath, Verdict)>,
+    verdicts: Vec<(FieldPath, FieldDecision)>,
     /// The fields that Git keeps, as reports show them.
     names: Vec<String>,
     yields_to: Option<CommitId>,
@@ -60,12 +60,12 @@ pub struct Resolution {
 
 impl Resolution {
     pub(super) fn new(
-        verdicts: Vec<(FieldPath, Verdict)>,
+        verdicts: Vec<(FieldPath, FieldDecision)>,
         yields_to: Option<CommitId>,
         document: Option<&Value>,
     ) -> Self {
         let kept = verdicts.iter().filter(|(_, verdict)| verdict.keeps_git());
-        let name = |(field, _): &(FieldPath, Verdict)| {
+        let name = |(field, _): &(FieldPath, FieldDecision)| {
             let mut field = field.clone();
             field.cut_substituted_key(document?);
             Some(field.to_string()).filter(|name| !name.is_empty())
@@ -84,7 +84,7 @@ impl Resolution {
         self.yields_to.as_ref()
     }
 
-    pub fn verdicts(&self) -> &[(FieldPath, Verdict)] {
+    pub fn verdicts(&self) -> &[(FieldPath, FieldDecision)] {
         &self.verdicts
     }
 
@@ -105,7 +105,9 @@ impl Resolution {
         self.verdicts
             .iter()
             .filter_map(|(_, verdict)| match verdict {
-                Verdict::Written(commit) | Verdict::Overwrites(commit) => commit.as_ref(),
+                FieldDecision::Written(commit) | FieldDecision::Overwrites(commit) => {
+                    commit.as_ref()
+                }
                 _ => None,
             })
     }
@@ -138,7 +140,7 @@ impl Resolution {
             return Some(Refusal::yielded(id, &what, commit));
         }
         Some(match verdict {
-            Verdict::EarlierCommit => refusal(
+            FieldDecision::EarlierCommit => refusal(
                 RefusalCode::GitMayBeAhead,
                 id,
                 &format!("kubectl applied {what} as an earlier commit has it, so Git may be ahead"),

@@ -8,7 +8,7 @@ use model::{CommitId, Delay, Edit, FieldPath};
 
 use super::changes::{Change, Renderings};
 
-use super::{Committer, Git, Range, Rendering, Resolution, Step, Subject, Verdict};
+use super::{Committer, FieldDecision, Git, Range, Rendering, Resolution, Step, Subject};
 
 /// Decides each field of a change. `tip` includes our unpushed commits. A fresh edit of what the tip has reads no
 /// other commit.
@@ -57,51 +57,51 @@ struct Rule<'a, 'g, G> {
 }
 
 impl<G: Git> Rule<'_, '_, G> {
-    fn decide(&mut self, field: &FieldPath) -> Result<Verdict, G::Error> {
+    fn decide(&mut self, field: &FieldPath) -> Result<FieldDecision, G::Error> {
         let verdict = self.compare(field)?;
 
         // The planner refuses such a field wherever it gets one, so this row matters only for the others.
         if verdict.keeps_git() {
             let refused = self.renderings.git.not_from_git()?;
             if field.parent().is_some() && refused.iter().any(|path| path.overlaps(field)) {
-                return Ok(Verdict::NotFromGit);
+                return Ok(FieldDecision::NotFromGit);
             }
         }
         Ok(verdict)
     }
 
-    fn compare(&mut self, field: &FieldPath) -> Result<Verdict, G::Error> {
+    fn compare(&mut self, field: &FieldPath) -> Result<FieldDecision, G::Error> {
         let Subject { edit, timing, .. } = self.subject;
         let tip = Rc::clone(&self.renderings.tip);
 
         if tip.has_new(edit, field) {
-            return Ok(Verdict::Unchanged(
+            return Ok(FieldDecision::Unchanged(
                 edit.and_then(|edit| tip.merged(edit, field)),
             ));
         }
         if edit.is_some_and(|edit| tip.has_last(edit, field)) {
-            return Ok(Verdict::Superseded);
+            return Ok(FieldDecision::Superseded);
         }
         if self.applies_earlier_commit(field)? {
-            return Ok(Verdict::EarlierCommit);
+            return Ok(FieldDecision::EarlierCommit);
         }
         if timing.is_late() && self.is_reverted(field)? {
-            return Ok(Verdict::Reverted);
+            return Ok(FieldDecision::Reverted);
         }
 
         if tip.has_old(edit, field) {
-            return Ok(Verdict::Written(self.undone_commit(field)?));
+            return Ok(FieldDecision::Written(self.undone_commit(field)?));
         }
         if let Some(text) = edit.and_then(|edit| tip.merged(edit, field)) {
-            return Ok(Verdict::Merged(text));
+            return Ok(FieldDecision::Merged(text));
         }
         if self.follows_others(field)? {
-            return Ok(Verdict::Written(self.unseen_commit(field)?));
+            return Ok(FieldDecision::Written(self.unseen_commit(field)?));
         }
         if timing.is_late() || (self.subject.yields_to_commits && !self.is_as_at_base(field)?) {
-            return Ok(Verdict::GitStays);
+            return Ok(FieldDecision::GitStays);
         }
-        Ok(Verdict::Overwrites(self.overwritten_commit(field)?))
+        Ok(FieldDecision::Overwrites(self.overwritten_commit(field)?))
     }
 
     /// Returns whether others have taken their changes back. That stands for "the tip has old" if old is unknown.
@@ -119,11 +119,11 @@ impl<G: Git> Rule<'_, '_, G> {
     /// Returns the commit that the report names: the last one of the first field that has yielded.
     fn winning_commit(
         &mut self,
-        verdicts: &[(FieldPath, Verdict)],
+        verdicts: &[(FieldPath, FieldDecision)],
     ) -> Result<Option<CommitId>, G::Error> {
-        let mut yielded = verdicts
-            .iter()
-            .filter(|(_, verdict)| matches!(verdict, Verdict::GitStays | Verdict::Reverted));
+        let mut yielded = verdicts.iter().filter(|(_, verdict)| {
+            matches!(verdict, FieldDecision::GitStays | FieldDecision::Reverted)
+        });
         let Some((field, _)) = yielded.next().filter(|_| self.subject.yields_to_commits) else {
             return Ok(None);
         };
@@ -373,7 +373,7 @@ fn changes_field(change: &Change, edit: Option<&Edit>, field: &FieldPath) -> boo
 }
 
 /// Leaves out a field that is invalid without one that Git keeps, as `valueFrom` is beside the `value` that it replaces.
-fn keep_together(verdicts: &mut [(FieldPath, Verdict)], tip: &Rendering) {
+fn keep_together(verdicts: &mut [(FieldPath, FieldDecision)], tip: &Rendering) {
     let Some(document) = &tip.document else {
         return;
     };
@@ -388,7 +388,7 @@ fn keep_together(verdicts: &mut [(FieldPath, Verdict)], tip: &Rendering) {
         .iter_mut()
         .filter(|(_, verdict)| verdict.is_written())
     {
-        let depends = |(other, _): &&(FieldPath, Verdict)| {
+        let depends = |(other, _): &&(FieldPath, FieldDecision)| {
             may_replace(document, &tip.new, field, other)
                 || may_replace(document, &tip.new, other, field)
         };

@@ -9,7 +9,7 @@ use model::sanitize::sanitize;
 use model::{CommitId, Delay, Edit, FieldPath, LiveObject, ServedType, Timing, TypeId};
 use serde_json::{Value, json};
 
-use super::{Committer, Git, Range, Rendering, Step, Subject, Verdict, resolve};
+use super::{Committer, FieldDecision, Git, Range, Rendering, Step, Subject, resolve};
 
 /// The value of the key in each commit, from the base on. `-` has no document, `!` does not build, and a commit of ours
 /// ends in `*`.
@@ -108,15 +108,15 @@ fn verdict(history: &str, edit: &Edit) -> String {
     };
 
     match &resolution.verdicts()[0].1 {
-        Verdict::NotFromGit => "refused".to_owned(),
-        Verdict::Superseded => "superseded".to_owned(),
-        Verdict::Unchanged(_) => "unchanged".to_owned(),
-        Verdict::EarlierCommit => "earlier".to_owned(),
-        Verdict::Reverted => "reverted".to_owned(),
-        Verdict::Written(_) => "written".to_owned(),
-        Verdict::Merged(text) => format!("merged {text}"),
-        Verdict::GitStays => "stays".to_owned(),
-        Verdict::Overwrites(commit) => format!("overwrites{}", number(commit)),
+        FieldDecision::NotFromGit => "refused".to_owned(),
+        FieldDecision::Superseded => "superseded".to_owned(),
+        FieldDecision::Unchanged(_) => "unchanged".to_owned(),
+        FieldDecision::EarlierCommit => "earlier".to_owned(),
+        FieldDecision::Reverted => "reverted".to_owned(),
+        FieldDecision::Written(_) => "written".to_owned(),
+        FieldDecision::Merged(text) => format!("merged {text}"),
+        FieldDecision::GitStays => "stays".to_owned(),
+        FieldDecision::Overwrites(commit) => format!("overwrites{}", number(commit)),
     }
 }
 

@@ -9,7 +9,7 @@ use status_store::{Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, 
 
 use super::unwritten::{Additions, entries};
 use super::{Draft, DraftKind, PendingWrite, WriteId};
-use crate::cycle::{Replay, Verdict};
+use crate::cycle::{DraftPlan, Replay};
 use crate::effect::DropReason;
 use crate::journal::{DeliveryNumber, Numbers, Settlement};
 use crate::message::{BranchMessage, Event};
@@ -284,7 +284,12 @@ impl Changes {
         self.decided.insert(place);
     }
 
-    pub(super) fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict, additions: &Additions) {
+    pub(super) fn note_verdict(
+        &mut self,
+        draft: &Draft,
+        verdict: &DraftPlan,
+        additions: &Additions,
+    ) {
         draft
             .numbers
             .iter()

@@ -144,7 +144,7 @@ impl BranchState {
         &mut self,
         now: Now,
         snapshot: &Snapshot,
-        verdict: &crate::cycle::Verdict,
+        verdict: &crate::cycle::DraftPlan,
         effects: &mut Vec<Effect>,
     ) {
         let (Some(target), Some(gap)) = (self.targets.get_mut(&snapshot.target), snapshot.gap)

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use status_store::UnwrittenKind;
 
 use super::{BranchState, Draft, DraftKind, PendingWrite, WriteId};
-use crate::cycle::Verdict;
+use crate::cycle::DraftPlan;
 use crate::effect::Occurrence;
 
 /// The period over which removals are counted.
@@ -96,7 +96,7 @@ impl PruneLimit {
     }
 
     /// Takes the result of planning a draft.
-    pub fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict) {
+    pub fn note_verdict(&mut self, draft: &Draft, verdict: &DraftPlan) {
         let removed = verdict
             .write
             .as_ref()
@@ -170,7 +170,7 @@ pub(super) struct MassRemoval {
 }
 
 impl MassRemoval {
-    pub(super) fn note_verdict(&mut self, verdict: &Verdict) {
+    pub(super) fn note_verdict(&mut self, verdict: &DraftPlan) {
         if let Some(write) = &verdict.write
             && write.target.prune_limit.is_none()
             && !write.actions.removals.is_empty()

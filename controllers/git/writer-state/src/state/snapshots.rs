@@ -10,7 +10,7 @@ use status_store::{UnpublishedEdits, UnwrittenKind};
 
 use super::{BranchState, Draft, DraftKind, TargetState, WriteSource};
 use crate::applier::Writable;
-use crate::cycle::Verdict;
+use crate::cycle::DraftPlan;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct NextSnapshots {
@@ -107,7 +107,7 @@ impl TargetState {
     }
 
     /// Passes a snapshot's reason on to the next one, for the objects that it could not plan yet.
-    pub(super) fn keep_writable(&mut self, draft: &Draft, verdict: &Verdict) {
+    pub(super) fn keep_writable(&mut self, draft: &Draft, verdict: &DraftPlan) {
         if let (DraftKind::Resync(snapshot), Some(base)) = (&draft.kind, &draft.base) {
             let waiting = verdict
                 .refused

@@ -298,7 +298,7 @@ impl Targets {
     }
 
     /// Has targets look again at new objects that are theirs, or that a commit may have tied to one application.
-    pub(super) fn revisit_new_objects(&mut self, verdict: &crate::cycle::Verdict) {
+    pub(super) fn revisit_new_objects(&mut self, verdict: &crate::cycle::DraftPlan) {
         for (key, id) in &verdict.details.handed_over {
             if let Some(target) = self.states.get_mut(key) {
                 target.request_write_of(id);

@@ -9,7 +9,7 @@ use manifests::plan::{UnseenCommit, UnseenCommits};
 use manifests::{DecidedActions, Intent, Policy};
 use model::capture::Exclusions;
 use model::{CommitId, Delay, Edit, Files, Refusal, RefusalCode, ResourceId, Timing};
-use planning::conflicts::{RECENT_COMMITS, Step, Verdict};
+use planning::conflicts::{FieldDecision, RECENT_COMMITS, Step};
 use repository::Attempt;
 use writer_state::applier::SnapshotBase;
 
@@ -83,7 +83,7 @@ impl Cycle<'_> {
             // What kubectl applies and the tip has is the commit itself.
             let applied = edit.map(Edit::applied_by_kubectl).unwrap_or_default();
             let same = verdicts.filter(|(field, verdict)| {
-                matches!(verdict, Verdict::Unchanged(_)) && !applied.contains(field)
+                matches!(verdict, FieldDecision::Unchanged(_)) && !applied.contains(field)
             });
             unchanged.extend(same.map(|(field, _)| (id.clone(), field.clone())));
 

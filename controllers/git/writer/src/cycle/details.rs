@@ -83,7 +83,7 @@ pub(super) fn add_values(details: &mut Details, reports: &[HelmReport]) {
 pub(super) fn mask(
     secrets: &manifests::text_check::TextCheck,
     draft: &Draft,
-    verdict: &mut super::Verdict,
+    verdict: &mut super::DraftPlan,
 ) {
     let (details, findings) = (&mut verdict.details, &mut verdict.findings);
     if let writer_state::state::DraftKind::Window { entries, .. } = &draft.kind

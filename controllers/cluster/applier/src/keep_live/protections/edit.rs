@@ -16,7 +16,7 @@ const MAX_AGE: Millis = 7 * 24 * 3_600_000;
 const REPORT_TIME: Millis = 3_600_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Edit {
+pub(super) struct Protection {
     /// Its resourceVersion or, while it is only reviewed, the one that it replaces.
     pub(super) version: u64,
     pub(super) made_at: Millis,
@@ -107,7 +107,7 @@ pub(super) struct KeptWrite {
     pub(super) revisions: Vec<CommitId>,
 }
 
-impl Edit {
+impl Protection {
     pub(super) fn new(now: Millis, version: u64, stage: Stage) -> Self {
         Self {
             version,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::{ApplierOwner, CommitId, Millis, RepoPath};
 
-use super::edit::{self, Edit};
+use super::edit::{self, Protection};
 use super::object::Object;
 
 /// A commit to get to an applier.
@@ -28,7 +28,7 @@ pub(super) fn fetch_orders<'a>(
 ) -> Vec<FetchOrder> {
     let mut orders = BTreeMap::new();
     for object in objects {
-        let landed = object.edits.iter().filter_map(Edit::landed);
+        let landed = object.edits.iter().filter_map(Protection::landed);
         for (applier, landed) in object
             .applier
             .iter()

@@ -27,7 +27,7 @@ use serde_json::Value;
 use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, Row, RowKey};
 use writer::effect::LiveReference;
 
-use self::edit::{Edit, Stage};
+use self::edit::{Protection, Stage};
 pub(super) use self::fetches::FetchOrder;
 use self::fetches::fetch_orders;
 use self::object::{Object, SETTLE_TIME};
@@ -227,7 +227,7 @@ impl Protections {
         let object = object.or_insert_with(|| Object::new(Arc::clone(&change.served)));
         object.note_change(now, change);
         // The report of an applier's write has no values.
-        if is_ignored && object.edits.iter().any(Edit::is_followed) {
+        if is_ignored && object.edits.iter().any(Protection::is_followed) {
             let read = Job::ReadObject(id, Arc::clone(&object.served));
             self.effects.push((key.clone(), Effect::Job(read)));
         }
@@ -289,7 +289,7 @@ impl Protections {
             stored = Some(kept);
             if has_value {
                 object.note_applier(Some(mark.clone()));
-                let is_proposed = |edit: &Edit| matches!(edit.stage, Stage::Proposed(..));
+                let is_proposed = |edit: &Protection| matches!(edit.stage, Stage::Proposed(..));
                 target.needs_refresh |= object.edits.iter().any(is_proposed);
                 keepers.push(key.clone());
             }
@@ -458,7 +458,7 @@ impl Protections {
     fn landed_by(&mut self, key: &TargetKey, order: &FetchOrder) -> Vec<&mut edit::Landed> {
         let objects = self.objects_of(key, &order.applier).into_iter();
         let edits = objects.flat_map(|(_, object)| &mut object.edits);
-        let landed = edits.filter_map(Edit::landed_mut);
+        let landed = edits.filter_map(Protection::landed_mut);
         landed.filter(|it| it.at <= order.landed_at).collect()
     }
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 use status_store::change_log::{EARLIER_PROCESS, ProposalEvent, ProposalState, Rollout, Row};
 use status_store::{ChangeReport, ChangeState, ChangeSubject, EditReport};
 
-use super::edit::{Commit, Edit, KeptWrite, Landed, Stage};
+use super::edit::{Commit, KeptWrite, Landed, Protection, Stage};
 use super::{Change, History, Notice, Outcome, Review};
 
 /// How long a reviewed write may take to reach the branch writer.
@@ -31,7 +31,7 @@ pub(super) struct Object {
     pub(super) uid: Option<Uid>,
     pub(super) applier: Option<ApplierOwner>,
     /// Oldest first.
-    pub(super) edits: Vec<Edit>,
+    pub(super) edits: Vec<Protection>,
     /// With the target's timeout, it gives the deadline.
     pub(super) first_kept_at: Option<Millis>,
     /// Set from the deadline until the applier has written.
@@ -63,11 +63,11 @@ impl Object {
     }
 
     pub(super) fn is_protected(&self) -> bool {
-        self.edits.iter().any(Edit::is_protected)
+        self.edits.iter().any(Protection::is_protected)
     }
 
     pub(super) fn is_unfinished(&self) -> bool {
-        self.edits.iter().any(Edit::is_unfinished)
+        self.edits.iter().any(Protection::is_unfinished)
     }
 
     /// A HelmRelease names no commit, so only these edits can tell their rows that it has run with theirs.
@@ -77,7 +77,7 @@ impl Object {
 
     /// Whether its HelmRelease was asked to run with a commit, and has not been read since.
     pub(super) fn awaits_release(&self) -> bool {
-        let mut landed = self.edits.iter().filter_map(Edit::landed);
+        let mut landed = self.edits.iter().filter_map(Protection::landed);
         self.is_of_release() && landed.any(|it| it.confirmed_at.is_some() && it.rollout.is_none())
     }
 
@@ -106,10 +106,10 @@ impl Object {
         }
 
         let until = now + UNSEEN_TIMEOUT;
-        let edit = Edit {
+        let edit = Protection {
             fields: review.fields,
             is_released: !review.is_protected || self.is_expired,
-            ..Edit::new(now, review.old_version, Stage::Reviewed { until })
+            ..Protection::new(now, review.old_version, Stage::Reviewed { until })
         };
         let is_protected = edit.is_protected();
         self.edits.push(edit);
@@ -124,9 +124,9 @@ impl Object {
             self.edits.iter_mut().for_each(|edit| edit.fields.clear());
         }
         let is_known = self.confirm(change.version);
-        let is_own = |edit: &Edit| edit.version == change.version && !edit.is_reviewed();
+        let is_own = |edit: &Protection| edit.version == change.version && !edit.is_reviewed();
         // After a restart, both the journal and the watch history may report it. The first report counts.
-        let is_repeated = |edit: &Edit| {
+        let is_repeated = |edit: &Protection| {
             let has_writer = matches!(edit.stage, Stage::Pending { until: None });
             let has_other_row = edit.row.is_some_and(|row| row != change.row);
             is_own(edit) && (edit.commit().is_some() || (has_writer && has_other_row))
@@ -143,10 +143,12 @@ impl Object {
         };
 
         if !is_known {
-            let is_earlier = |edit: &&Edit| edit.version < change.version;
+            let is_earlier = |edit: &&Protection| edit.version < change.version;
             let position = self.edits.iter().take_while(is_earlier).count();
-            self.edits
-                .insert(position, Edit::new(now, change.version, stage.clone()));
+            self.edits.insert(
+                position,
+                Protection::new(now, change.version, stage.clone()),
+            );
         }
         for edit in self.edits.iter_mut().filter(|edit| is_own(edit)) {
             (edit.stage, edit.row) = (stage.clone(), Some(change.row));
@@ -189,13 +191,13 @@ impl Object {
 
     /// Finds the edits that a reported change has stored, and returns whether there are any.
     fn confirm(&mut self, version: u64) -> bool {
-        let is_known = |edit: &Edit| edit.version == version && !edit.is_reviewed();
+        let is_known = |edit: &Protection| edit.version == version && !edit.is_reviewed();
         if self.edits.iter().any(is_known) {
             return true;
         }
 
         // Of the writes that were reviewed before it, all but the last have lost a conflict or were rejected.
-        let is_candidate = |edit: &Edit| edit.is_reviewed() && edit.version < version;
+        let is_candidate = |edit: &Protection| edit.is_reviewed() && edit.version < version;
         let candidates = self.edits.iter_mut().filter(|edit| is_candidate(edit));
         if let Some(stored) = candidates.max_by_key(|edit| edit.version) {
             (stored.version, stored.stage) = (version, Stage::Pending { until: None });
@@ -214,7 +216,7 @@ impl Object {
             }
         }
 
-        let is_withdrawn = |edit: &Edit| matches!(&edit.stage, Stage::Proposed(_, proposal) if proposal.state == ProposalState::Withdrawn);
+        let is_withdrawn = |edit: &Protection| matches!(&edit.stage, Stage::Proposed(_, proposal) if proposal.state == ProposalState::Withdrawn);
         // A reviewer has rejected it, so it does not wait for the applier's interval.
         if self
             .edits
@@ -302,7 +304,7 @@ impl Object {
 
     /// Ends the protection of the edits that a run has, before its first write.
     pub(super) fn note_start(&mut self, run: &Run) {
-        for landed in self.edits.iter_mut().filter_map(Edit::landed_mut) {
+        for landed in self.edits.iter_mut().filter_map(Protection::landed_mut) {
             landed.note_first_run(run);
             landed.is_reached |= match landed.passes_parent_of(run) {
                 true => landed.is_fetched,
@@ -348,8 +350,9 @@ impl Object {
     ) -> Option<bool> {
         self.note_past_run(&status.run, status.is_synced);
 
-        let was_kept =
-            |edit: &Edit| edit.is_protected() && edit.kept_at().is_some_and(|at| at < read_at);
+        let was_kept = |edit: &Protection| {
+            edit.is_protected() && edit.kept_at().is_some_and(|at| at < read_at)
+        };
         let has_failed = status.has_failed_on(id, &self.served.kind);
         if has_failed && self.edits.iter().any(was_kept) {
             self.release();
@@ -382,7 +385,7 @@ impl Object {
             true => Rollout::Done,
             false => Rollout::Failed,
         };
-        for landed in self.edits.iter_mut().filter_map(Edit::landed_mut) {
+        for landed in self.edits.iter_mut().filter_map(Protection::landed_mut) {
             if landed.is_finished || landed.was_confirmed_before(read_at) {
                 landed.rollout.get_or_insert(rollout);
             }
@@ -534,7 +537,7 @@ impl Object {
     fn release(&mut self) {
         let protected = self.edits.iter().filter(|edit| edit.is_protected());
         let unlanded = protected.filter(|edit| edit.landed().is_none());
-        if let Some(kept_at) = unlanded.filter_map(Edit::kept_at).max() {
+        if let Some(kept_at) = unlanded.filter_map(Protection::kept_at).max() {
             self.request_repair(Some(kept_at));
         }
         self.edits
@@ -543,7 +546,7 @@ impl Object {
     }
 
     /// Removes edits that get no commit. A later edit of the same field then stands against the value that Git has.
-    fn end(&mut self, is_ended: impl Fn(&Edit) -> bool) {
+    fn end(&mut self, is_ended: impl Fn(&Protection) -> bool) {
         while let Some(position) = self.edits.iter().position(&is_ended) {
             let edit = self.edits.remove(position);
             let kept = edit.kept.clone().filter(|_| edit.is_protected());

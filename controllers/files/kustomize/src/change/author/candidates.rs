@@ -15,7 +15,7 @@ use crate::change::operations::operations;
 use crate::change::own_patches::{Content, Form, Style};
 use crate::change::removed_pairs::{take_removals, use_placeholders};
 use crate::change::route::Router;
-use crate::change::target::{DesiredValue, Edit, FileLocation, Target};
+use crate::change::target::{DesiredValue, FileLocation, InputEdit, Target};
 use crate::change::{DesiredChange, marker, text};
 use crate::merge::is_delete;
 use crate::node::Supplier;
@@ -216,7 +216,7 @@ impl<'a> Author<'a> {
         let documents = marker::expanded(&file, &encoding::decode(&before).unwrap_or_default());
         let in_file = marker::at(&documents, &marker::path_of(&written));
         let extended = rebase(&patch.to_value(), extended, in_file);
-        let edit = Edit {
+        let edit = InputEdit {
             target: Target {
                 file: file.clone(),
                 place: FileLocation::Value(written),

@@ -7,7 +7,7 @@ use model::pause::{has_parts, may_depend};
 use model::{Change, Collection, Delivery, Edit, FieldPath, Leftover, ResourceId, Writer};
 
 use super::replaced::Replaced;
-use crate::cycle::Verdict;
+use crate::cycle::DraftPlan;
 use crate::state::WriteId;
 
 #[derive(Debug, Clone, Default)]
@@ -160,7 +160,7 @@ impl PausedFields {
     pub(super) fn note_snapshot(
         &mut self,
         (write, collection): (WriteId, &Collection),
-        verdict: &Verdict,
+        verdict: &DraftPlan,
         skipped: &BTreeSet<ResourceId>,
     ) {
         self.known_from

@@ -7,7 +7,7 @@ use model::{Author, Change, Delivery, FieldPath, Millis, Now, Operation, Resourc
 use serde_json::Value;
 use status_store::Unwritten;
 
-use crate::cycle::Verdict;
+use crate::cycle::DraftPlan;
 use crate::state::WriteId;
 use crate::state::unwritten::entries;
 
@@ -139,7 +139,12 @@ impl RoundTrips {
     }
 
     /// Forgets the edits of a planned window that Git may not get. The plan reports those itself.
-    pub(super) fn note_verdict(&mut self, write: WriteId, entries: &[Delivery], verdict: &Verdict) {
+    pub(super) fn note_verdict(
+        &mut self,
+        write: WriteId,
+        entries: &[Delivery],
+        verdict: &DraftPlan,
+    ) {
         for id in entries.iter().map(Delivery::object_id) {
             let Some(trips) = self.trips.get_mut(id) else {
                 continue;

@@ -7,7 +7,7 @@ use status_store::FollowedCommit;
 
 use super::{Applier, Applies, Observed, Reasons};
 use crate::applier::{HistoryAnswers, SharedFolder, SnapshotBase, Writable};
-use crate::cycle::Verdict;
+use crate::cycle::DraftPlan;
 use crate::state::{Draft, DraftKind, Targets, WriteQueue};
 
 impl Applies {
@@ -119,7 +119,7 @@ impl Applies {
     pub(in crate::state) fn note_verdict(
         &mut self,
         draft: &Draft,
-        verdict: &Verdict,
+        verdict: &DraftPlan,
         targets: &Targets,
     ) {
         let target = draft.target_key();
@@ -188,7 +188,7 @@ impl Applies {
 
 impl Observed {
     /// What is known about the objects that a snapshot has skipped stays.
-    fn note_verdict(&mut self, draft: &Draft, verdict: &Verdict) {
+    fn note_verdict(&mut self, draft: &Draft, verdict: &DraftPlan) {
         let mut skipped = BTreeSet::new();
         match &draft.kind {
             DraftKind::Window { entries, .. } => {

@@ -8,7 +8,7 @@ use status_store::{CollectionProgress, FolderState};
 
 use super::{report_refused, reported};
 use crate::applier::Writable;
-use crate::cycle::{DraftOutcome, DraftResult, Verdict};
+use crate::cycle::{DraftOutcome, DraftPlan, DraftResult};
 use crate::effect::{DropReason, Effect, Occurrence};
 use crate::journal::Numbers;
 use crate::save::describe_refusals;
@@ -83,7 +83,7 @@ impl BranchState {
         &mut self,
         now: Now,
         draft: &Arc<Draft>,
-        verdict: Verdict,
+        verdict: DraftPlan,
         effects: &mut Vec<Effect>,
     ) {
         self.applies.note_verdict(draft, &verdict, &self.targets);
@@ -171,7 +171,7 @@ impl BranchState {
 
     /// Takes a window that needs no commit, and returns the changes to settle. In a shared folder, one that counts on an
     /// unpushed write of its fields gets its outcome with that write, and stays in the journal as long.
-    fn wait_for_earlier_writes(&mut self, draft: &Draft, verdict: &Verdict) -> Numbers {
+    fn wait_for_earlier_writes(&mut self, draft: &Draft, verdict: &DraftPlan) -> Numbers {
         let mut numbers = draft.numbers.clone();
         if draft.target.coordination.is_none() {
             return numbers;

@@ -34,8 +34,8 @@ use status_store::{FolderState, LayoutView, ProvedBy, Publication, PublicationEr
 use self::simulation::{End, Simulation, made};
 use super::*;
 use crate::cycle::{
-    CycleError, CycleOutcome, CycleRequest, DraftOutcome, DraftResult, FolderScan, ProvedBase,
-    Published, Tally, Unanswered, Verdict,
+    CycleError, CycleOutcome, CycleRequest, DraftOutcome, DraftPlan, DraftResult, FolderScan,
+    ProvedBase, Published, Tally, Unanswered,
 };
 use crate::effect::{DropReason, Occurrence};
 use crate::journal::{DeliveryNumber, Numbers, RecoveredDelivery, Sent};
@@ -181,7 +181,7 @@ fn a_refusal_under_outdated_settings_requests_a_resync() {
     let outcome = CycleOutcome {
         drafts: vec![DraftOutcome {
             id: draft,
-            result: DraftResult::Classified(Box::new(Verdict {
+            result: DraftResult::Classified(Box::new(DraftPlan {
                 findings: crate::applier::Findings::default(),
                 details: crate::cycle::Details::default(),
                 write: None,

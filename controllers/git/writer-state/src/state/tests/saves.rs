@@ -178,7 +178,7 @@ fn a_window_that_matches_an_unpushed_commit_is_present_only_once_that_is_pushed(
     let request = sim.running.take().unwrap();
     let unchanged = DraftOutcome {
         id: request.saves[0].write,
-        result: DraftResult::Classified(Box::new(Verdict {
+        result: DraftResult::Classified(Box::new(DraftPlan {
             findings: crate::applier::Findings::default(),
             details: crate::cycle::Details::default(),
             write: None,

@@ -286,7 +286,7 @@ impl Simulation {
             let write = made(draft, self.kills);
             outcome.drafts.push(DraftOutcome {
                 id: draft.id,
-                result: DraftResult::Classified(Box::new(Verdict {
+                result: DraftResult::Classified(Box::new(DraftPlan {
                     findings: crate::applier::Findings::default(),
                     details: crate::cycle::Details::default(),
                     tally: Tally::default(),

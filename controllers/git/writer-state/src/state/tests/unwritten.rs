@@ -21,7 +21,7 @@ fn listed() -> Simulation {
 
 impl Simulation {
     /// Plans the waiting draft without a commit.
-    fn plan(&mut self, change: impl FnOnce(&mut Verdict)) {
+    fn plan(&mut self, change: impl FnOnce(&mut DraftPlan)) {
         self.advance(5_000);
         let request = CycleRequest {
             publish: false,
@@ -295,7 +295,7 @@ fn a_written_edit_does_not_inherit_an_earlier_omission_of_its_object() {
 #[test]
 fn an_edit_waits_for_its_chart_alone_and_keeps_its_author() {
     let mut sim = listed();
-    let waits = |verdict: &mut Verdict| {
+    let waits = |verdict: &mut DraftPlan| {
         let mut refusal = refusal(RefusalCode::HelmValues, &id("web"));
         refusal.waits = true;
         verdict.refused.insert(id("web"), refusal);

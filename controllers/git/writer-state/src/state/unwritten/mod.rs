@@ -181,7 +181,11 @@ impl TargetState {
     }
 
     /// Whether a snapshot's plan keeps an object's document only because no deletion was observed.
-    pub(super) fn needs_deletion(&self, verdict: &crate::cycle::Verdict, id: &ResourceId) -> bool {
+    pub(super) fn needs_deletion(
+        &self,
+        verdict: &crate::cycle::DraftPlan,
+        id: &ResourceId,
+    ) -> bool {
         match self.config.prune {
             PruneMode::OnEvent => verdict.retained.contains(id),
             PruneMode::Created => verdict.details.unobserved.contains(id),

@@ -8,7 +8,7 @@ use status_store::{Unwritten, UnwrittenKind};
 
 use super::undone::{is_not_from_git, is_unwritten_edit};
 use super::{entries, is_planned};
-use crate::cycle::Verdict;
+use crate::cycle::DraftPlan;
 use crate::state::{Draft, DraftKind, TargetState};
 
 /// What a draft has added to the record.
@@ -30,7 +30,7 @@ pub(in crate::state) struct Additions {
 
 impl Additions {
     /// Returns the additions for a target that has left, and has no record.
-    pub(in crate::state) fn unrecorded(verdict: &Verdict) -> Self {
+    pub(in crate::state) fn unrecorded(verdict: &DraftPlan) -> Self {
         Self {
             news: verdict.refused.values().cloned().collect(),
             ..Self::default()
@@ -40,7 +40,7 @@ impl Additions {
     /// Returns the omission that the draft's own change of an object has caused.
     pub(in crate::state) fn omission<'a>(
         &self,
-        verdict: &'a Verdict,
+        verdict: &'a DraftPlan,
         id: &ResourceId,
     ) -> Option<&'a Refusal> {
         verdict
@@ -58,7 +58,7 @@ struct Planned<'a> {
     id: &'a ResourceId,
     /// `None` in a snapshot.
     change: Option<&'a Delivery>,
-    verdict: &'a Verdict,
+    verdict: &'a DraftPlan,
 }
 
 impl Planned<'_> {
@@ -94,7 +94,7 @@ impl TargetState {
         &mut self,
         now: Now,
         draft: &Draft,
-        verdict: &Verdict,
+        verdict: &DraftPlan,
     ) -> Additions {
         let mut additions = Additions::default();
         self.keep_writable(draft, verdict);
@@ -261,7 +261,7 @@ impl TargetState {
     }
 
     /// Ends the notes that only a plan can end, and those of refused deletions, which no snapshot repeats.
-    fn end_notes_by_snapshot(&mut self, snapshot: &Snapshot, verdict: &Verdict) {
+    fn end_notes_by_snapshot(&mut self, snapshot: &Snapshot, verdict: &DraftPlan) {
         for id in &verdict.findings.settled {
             self.record.resolve(id, super::is_note);
         }
@@ -288,7 +288,7 @@ impl TargetState {
     }
 
     /// Takes what a mirror's snapshot shows about which objects exist.
-    fn record_snapshot(&mut self, snapshot: &Snapshot, verdict: &Verdict) {
+    fn record_snapshot(&mut self, snapshot: &Snapshot, verdict: &DraftPlan) {
         let live: BTreeSet<_> = snapshot.objects.iter().map(|it| it.id()).collect();
         let left_out: BTreeSet<_> = snapshot.protected.iter().collect();
         let written: BTreeSet<_> = verdict.write.iter().flat_map(|it| &it.objects).collect();
@@ -327,7 +327,7 @@ impl TargetState {
     }
 
     /// An outdated journal brings back the document of an object that was deleted since. A gap reports that itself.
-    fn record_replayed(&mut self, now: Now, snapshot: &Snapshot, verdict: &Verdict) {
+    fn record_replayed(&mut self, now: Now, snapshot: &Snapshot, verdict: &DraftPlan) {
         for id in Vec::from_iter(
             self.replayed
                 .extract_if(.., |id| snapshot.collection.holds(id)),

@@ -9,7 +9,7 @@ use writer_state::applier::Findings;
 
 use super::select::Selection;
 use super::{SetAside, Subject};
-use crate::cycle::Verdict;
+use crate::cycle::DraftPlan;
 use crate::cycle::compared::leave_to_comparison;
 use crate::cycle::details::{add_values, details};
 use crate::cycle::order::Cycle;
@@ -24,7 +24,7 @@ impl Cycle<'_> {
         selection: Selection,
         outcome: &mut Outcome,
         values: &[HelmReport],
-    ) -> Verdict {
+    ) -> DraftPlan {
         let Selection {
             mut intents,
             mut findings,
@@ -39,7 +39,7 @@ impl Cycle<'_> {
             .paused
             .extend(paused.map(|(id, field)| Leftover::from_pause(id, field.to_string())));
 
-        let mut verdict = Verdict {
+        let mut verdict = DraftPlan {
             write: None,
             refused: refused(outcome),
             retained: retained(outcome, &findings),
@@ -56,7 +56,7 @@ impl Cycle<'_> {
         verdict
     }
 
-    fn add_set_aside(&mut self, subject: &Subject<'_>, aside: SetAside, verdict: &mut Verdict) {
+    fn add_set_aside(&mut self, subject: &Subject<'_>, aside: SetAside, verdict: &mut DraftPlan) {
         let stopped = self.kept_documents(&subject.policy, &aside.stopped_removals);
         verdict.refused.extend(aside.refused);
         verdict.retained.extend(aside.stopped_removals.into_keys());
@@ -78,9 +78,9 @@ impl Cycle<'_> {
         subject: &Subject<'_>,
         intents: &mut [Intent],
         outcome: &Outcome,
-        Verdict {
+        DraftPlan {
             refused, findings, ..
-        }: &mut Verdict,
+        }: &mut DraftPlan,
     ) {
         if refused.is_empty() && outcome.differences.remembered.is_empty() {
             return;
