@@ -18,7 +18,7 @@ use manifests::Folder;
 use model::{Collection, ResourceId, ServedType, TargetKey, TypeId};
 use status_store::Explanations;
 use supervisor::{Mirror, Mirrors};
-use views::Planner;
+use views::PlanSource;
 use views::planner::{Plan, PlanError, PlanRequest};
 
 /// How many parsed folders are kept, so that several requests in a row parse a folder once.
@@ -58,7 +58,7 @@ impl Previewer {
     }
 }
 
-impl Planner for Previewer {
+impl PlanSource for Previewer {
     fn targets(&self) -> Vec<TargetKey> {
         self.mirrors.targets()
     }

@@ -3,14 +3,14 @@
 use aggregation::Permission;
 use model::{ResourceId, TargetKey};
 
-use crate::Planner;
+use crate::PlanSource;
 
 /// Returns the permission needed to see the content of an object or of the folder.
 ///
 /// Permissions in another cluster cannot be reviewed. Anyone who may update the target could have the content written
 /// to a folder of their choice, so that permission is required instead.
 pub(crate) fn to_content(
-    planner: &dyn Planner,
+    planner: &dyn PlanSource,
     target: &TargetKey,
     object: Option<&ResourceId>,
 ) -> Permission {

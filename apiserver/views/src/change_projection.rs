@@ -9,7 +9,7 @@ use model::{RefusalCode, TargetKey};
 use status_store::change_log::{ChangeReader, Row, RowKey};
 use status_store::{ChangeState, ChangeSubject, Unwritten};
 
-use crate::{Planner, git_change};
+use crate::{PlanSource, git_change};
 
 pub(crate) struct ChangeProjection {
     pub(crate) log: ChangeReader,
@@ -46,7 +46,7 @@ impl ChangeProjection {
 
     pub(crate) fn project(
         &mut self,
-        planner: &dyn Planner,
+        planner: &dyn PlanSource,
         lost: &BTreeMap<&TargetKey, &[Unwritten]>,
         now: Timestamp,
     ) {

@@ -17,7 +17,7 @@ use status_store::{ChangeState, ChangeSubject, EditedValue, Kept};
 
 use crate::fields::{Content, ObjectRef, at, column, text_at};
 use crate::time::timestamp;
-use crate::{Planner, Views, access, names};
+use crate::{PlanSource, Views, access, names};
 
 const KIND: &str = "GitChange";
 /// How many fields a table cell names.
@@ -276,7 +276,7 @@ impl Resource for GitChanges {
 }
 
 /// Returns the view of a row, and its copy if it has one.
-pub(crate) fn project(planner: &dyn Planner, row: &Row, is_lost: bool) -> Vec<Object> {
+pub(crate) fn project(planner: &dyn PlanSource, row: &Row, is_lost: bool) -> Vec<Object> {
     let (report, target) = (&row.report, &row.report.target);
     let (operation, id, collection) = match &report.subject {
         ChangeSubject::Object(id, Operation::Create) => ("Create", Some(id), None),

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use status_store::TargetView;
 
 use crate::fields::{column, subject_name, text_at};
-use crate::{Planner, Views, names};
+use crate::{PlanSource, Views, names};
 
 const KIND: &str = "GitOverride";
 
@@ -150,7 +150,11 @@ impl Resource for GitOverrides {
 }
 
 /// Projects the overrides of a target, each with a copy for the editors of its namespace.
-pub(crate) fn project(planner: &dyn Planner, target: &TargetKey, view: &TargetView) -> Vec<Object> {
+pub(crate) fn project(
+    planner: &dyn PlanSource,
+    target: &TargetKey,
+    view: &TargetView,
+) -> Vec<Object> {
     let (mut taken, mut objects) = (std::collections::BTreeSet::new(), Vec::new());
     for found in view.overrides.iter() {
         let mut name = names::variant(

@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use aggregation::ApiGroup;
 
-pub use planner::Planner;
+pub use planner::PlanSource;
 pub use projector::{Projector, Views};
 
 /// The API group of the views.

@@ -105,7 +105,7 @@ pub(crate) fn view(kind: &str, target: &TargetKey, name: String, body: &impl Ser
 
 /// Returns the namespace that gets a copy of an object's views.
 pub(crate) fn editors_namespace<'a>(
-    planner: &dyn crate::Planner,
+    planner: &dyn crate::PlanSource,
     target: &TargetKey,
     id: Option<&'a ResourceId>,
 ) -> Option<&'a Namespace> {

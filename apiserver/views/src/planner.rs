@@ -9,7 +9,7 @@ use serde_json::{Map, Value};
 use status_store::{Explanation, Explanations};
 
 /// Plans what a target would write, and writes nothing.
-pub trait Planner: Send + Sync {
+pub trait PlanSource: Send + Sync {
     /// Returns every target, also those that cannot be planned.
     fn targets(&self) -> Vec<TargetKey>;
 

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use crate::change_projection::ChangeProjection;
 use crate::listings::Listings;
 use crate::queue::Queue;
-use crate::{Planner, branch_status, git_override, refusal_explanation};
+use crate::{PlanSource, branch_status, git_override, refusal_explanation};
 
 /// How many readers one projection serves, at most.
 const READERS: usize = 256;
@@ -36,7 +36,7 @@ pub struct Views {
     pub(crate) changes: SnapshotReader,
     /// The change log is not projected before its first reader, because a view is much larger than its row.
     are_changes_read: Arc<AtomicBool>,
-    pub(crate) planner: Arc<dyn Planner>,
+    pub(crate) planner: Arc<dyn PlanSource>,
     pub(crate) queue: Arc<Queue>,
     pub(crate) listings: Arc<Listings>,
     revisions: Arc<Revisions>,
@@ -110,7 +110,7 @@ impl Projector {
     /// Prepares the views over a directory. `now` tells the time.
     pub fn new(
         directory: DirectoryReader,
-        planner: Arc<dyn Planner>,
+        planner: Arc<dyn PlanSource>,
         now: fn() -> Timestamp,
     ) -> (Self, Views) {
         let revisions = Arc::new(Revisions::new());
@@ -261,7 +261,7 @@ impl Branch {
     fn take_overrides(
         &mut self,
         view: &BranchView,
-        planner: &dyn Planner,
+        planner: &dyn PlanSource,
         old: &mut Vec<ObjectKey>,
     ) -> Vec<aggregation::Object> {
         let targets = view.targets.iter();
@@ -279,7 +279,7 @@ impl Branch {
     fn take(
         &mut self,
         view: Arc<BranchView>,
-        planner: &dyn Planner,
+        planner: &dyn PlanSource,
         old: &mut Vec<ObjectKey>,
     ) -> Vec<aggregation::Object> {
         let mut shown = std::mem::take(&mut self.refusals);

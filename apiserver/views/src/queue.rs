@@ -7,7 +7,7 @@ use aggregation::status::Status;
 use model::TargetKey;
 use tokio::sync::Semaphore;
 
-use crate::planner::{Plan, PlanError, PlanRequest, Planner};
+use crate::planner::{Plan, PlanError, PlanRequest, PlanSource};
 
 /// How many plans are computed at the same time.
 const RUNNING: usize = 2;
@@ -43,7 +43,7 @@ impl Slot {
     /// Computes on a blocking thread. The slot stays taken until that ends, also if the caller has left.
     pub(crate) async fn plan(
         self,
-        planner: &Arc<dyn Planner>,
+        planner: &Arc<dyn PlanSource>,
         target: &TargetKey,
         request: PlanRequest,
     ) -> Result<Plan, PlanError> {

@@ -21,7 +21,7 @@ use crate::fields::{
     Content, ObjectRef, RefusalStatus, Subject, at, column, subject_name, text_at,
 };
 use crate::time::{text, timestamp};
-use crate::{Planner, Views, access, names};
+use crate::{PlanSource, Views, access, names};
 
 const KIND: &str = "RefusalExplanation";
 
@@ -167,7 +167,7 @@ impl Resource for RefusalExplanations {
 
 /// Projects the first refusals of a target. The status store lists the current ones; the explanations add details.
 pub(crate) fn project(
-    planner: &dyn Planner,
+    planner: &dyn PlanSource,
     target: &TargetKey,
     view: &TargetView,
     explanations: Option<&Explanations>,
@@ -248,7 +248,7 @@ fn name_of(target: &TargetKey, refusal: &Refusal, entry: Option<&Unwritten>) -> 
 }
 
 fn object_of(
-    planner: &dyn Planner,
+    planner: &dyn PlanSource,
     target: &TargetKey,
     name: String,
     explanation: &Explanation,

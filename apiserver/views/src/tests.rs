@@ -23,7 +23,7 @@ use tokio_util::sync::CancellationToken;
 use crate::placement_preview::PlacementPreviews;
 use crate::planner::{Action, Plan, PlanError, PlanRequest, Planned};
 use crate::queue::Queue;
-use crate::{Planner, Projector, Views};
+use crate::{PlanSource, Projector, Views};
 
 /// Has the targets `a`, `down` and `z`; the cluster of `down` does not answer.
 #[derive(Default)]
@@ -36,7 +36,7 @@ fn config_maps() -> TypeId {
     TypeId::new("", "configmaps")
 }
 
-impl Planner for FakePlanner {
+impl PlanSource for FakePlanner {
     fn targets(&self) -> Vec<TargetKey> {
         let key = |name| TargetKey {
             namespace: Namespace::new("team").unwrap(),

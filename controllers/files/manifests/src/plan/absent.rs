@@ -8,7 +8,7 @@ use model::{Edit, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::built::{Changes, key};
 use super::outcome::{Decision, FileContent};
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use super::settle::normalizer;
 use super::structure::Written;
@@ -22,7 +22,7 @@ use kustomize::remove::{
 };
 use kustomize::{Render, Rendered};
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Restores objects that our delete patches exclude from builds, and places all other new objects.
     pub(super) fn restore_absent(&mut self) -> Result<(), ReadError> {
         for (id, object) in std::mem::take(&mut self.absent) {

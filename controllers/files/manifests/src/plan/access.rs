@@ -9,10 +9,10 @@ use model::{ApplierOwner, FolderPath, Refusal, RepoPath, ResourceId};
 
 use super::built::Changes;
 use super::outcome::FileContent;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Returns the other deployments that read a file of some builds, or a plain document if there is no build.
     fn others(&self, roots: &[&FolderPath], file: &RepoPath) -> Option<Others> {
         let own = self.folder.deployment(roots, file);

@@ -4,10 +4,10 @@ use model::{Edit, FieldPath, Filler};
 
 use super::omission::Omission;
 use super::outcome::Decision;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Leaves out an applied object that does not come from a document of the folder, and refuses a user's edit of it.
     pub(super) fn exclude_applied(
         &self,

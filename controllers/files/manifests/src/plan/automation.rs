@@ -12,10 +12,10 @@ use model::version::Version;
 use model::{FolderPath, ReadError, Refusal, ResourceId};
 
 use super::built::Changes;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Returns the changes with each new `images` entry limited to the version that it replaces, if they then render the
     /// same. Only a cleanup removes such an entry.
     pub(super) fn with_lapsing_entries<'i>(

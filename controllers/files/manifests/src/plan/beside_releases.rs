@@ -6,7 +6,7 @@ use model::{ApplierOwner, ReadError, ResourceId};
 use serde_json::Value;
 
 use super::choose_application::{Candidate, Home};
-use super::planner::Planner;
+use super::planner::Pass;
 use super::{Affinity, Policy};
 use crate::folder::Join;
 
@@ -73,7 +73,7 @@ impl Choice<'_> {
     }
 }
 
-impl<'a> Planner<'a, '_> {
+impl<'a> Pass<'a, '_> {
     /// Keeps the choice that the documents give, unless a release has more to do with the object.
     pub(super) fn choose_with_releases(
         &mut self,

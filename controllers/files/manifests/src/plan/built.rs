@@ -11,7 +11,7 @@ use model::{Edit, FolderPath, IssueKind, Location, ReadError, Refusal, RepoPath,
 use serde_json::Value;
 
 use super::outcome::Decision;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use super::scope::{OtherReaders, scope};
 use super::settle::normalizer;
@@ -39,7 +39,7 @@ pub(super) struct Tried {
     renders: BTreeMap<FolderPath, Arc<Render>>,
 }
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Compares an object with its rendered forms and records the desired ones.
     pub(super) fn match_made(
         &mut self,

@@ -10,7 +10,7 @@ use super::Affinity;
 use super::affinity::is_workload;
 use super::beside_releases::Choice;
 use super::choose_build::choose_build;
-use super::planner::Planner;
+use super::planner::Pass;
 use crate::folder::{Document, Join};
 
 /// Where an application takes new documents.
@@ -71,7 +71,7 @@ impl Home<'_> {
     }
 }
 
-impl<'a> Planner<'a, '_> {
+impl<'a> Pass<'a, '_> {
     /// Returns the only application that fits an object, or else those that it may belong to.
     pub(super) fn choose_application(
         &mut self,

@@ -6,10 +6,10 @@ use model::{FolderPath, ResourceId};
 use serde_json::Value;
 
 use super::Affinity;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::subtree::Subtree;
 
-impl<'a> Planner<'a, '_> {
+impl<'a> Pass<'a, '_> {
     /// Returns the directory of that kustomization. A mirror keeps its new documents at the root of the build.
     pub(super) fn choose_overlay(
         &mut self,

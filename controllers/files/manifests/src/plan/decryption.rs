@@ -12,7 +12,7 @@ use model::{
 use serde_json::Value;
 use sops::{EncryptedBytes, EncryptedDocument, Identities, Recipient};
 
-use super::planner::Planner;
+use super::planner::Pass;
 use super::{ListLive, Omission, Outcome, Policy};
 
 /// Returns the policy with the public keys of the appliers that would read an outcome's new encrypted documents.
@@ -53,7 +53,7 @@ fn public_keys(secret: &DesiredObject) -> Option<BTreeSet<Recipient>> {
     Some(recipients)
 }
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Leaves out a Secret that an applier would need in order to read its document. That is how every cluster is set
     /// up, so it is no difference to repair.
     pub(super) fn leave_out_credential(&self, object: &DesiredObject) -> Option<Omission> {

@@ -13,7 +13,7 @@ use super::edits::Addition;
 use super::encrypt::{self, Encrypted, Held};
 use super::omission::Omission;
 use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit};
-use super::planner::{Planner, is_refused};
+use super::planner::{Pass, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
 use super::substitution::is_substituted;
@@ -26,7 +26,7 @@ use kustomize::supplier::{Supply, SupplyKind, additions};
 use kustomize::{Render, Rendered};
 use yaml::encoding;
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Compares a sensitive object with its encrypted document, and encrypts it again where they differ.
     pub(super) fn match_encrypted(
         &mut self,

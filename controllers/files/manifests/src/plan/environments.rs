@@ -3,11 +3,11 @@
 use model::{Edit, ResourceId};
 
 use super::outcome::Decision;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use crate::yaml;
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Refuses any change of an object whose build is not known.
     pub(super) fn refuse_environments(&self, id: &ResourceId) -> Option<Decision> {
         let made = self.folder.made(id);

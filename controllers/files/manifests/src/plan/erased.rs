@@ -7,7 +7,7 @@ use model::{Edit, ReadError, Refusal, ResourceId};
 use serde_json::Value;
 
 use super::built::Changes;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::wanted::wanted;
 use super::{refuse, sensitive};
 use crate::folder::Document;
@@ -17,7 +17,7 @@ use kustomize::{Rendered, TAKEN_OUT};
 /// What of the metadata follows the live object.
 const LIVE_METADATA: [&str; 2] = ["labels", "annotations"];
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Refuses a sensitive object with a field that would not come out of a build.
     pub(super) fn refuse_erased(
         &mut self,

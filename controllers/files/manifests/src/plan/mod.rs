@@ -95,7 +95,7 @@ use crate::folder::{Folder, Joining};
 use desired_changes::DesiredChanges;
 use explain::PlanContext;
 use new_objects::NewObjects;
-use planner::Planner;
+use planner::Pass;
 
 pub use affinity::Affinity;
 pub use decryption::with_applier_keys;
@@ -242,7 +242,7 @@ fn plan_accepted(
                     counts: &BTreeSet<ResourceId>,
                     cache: &mut kustomize::Cache| loop {
         let encryption = encryption.as_mut().map(EncryptionContext::reborrow);
-        let mut planner = Planner::new(tree, folder, policy, encryption, cache, new);
+        let mut planner = Pass::new(tree, folder, policy, encryption, cache, new);
         planner.patched_counts.clone_from(counts);
         let outcome = planner.plan(changes, intents)?;
         if !new.leave_overlays(&outcome) {

@@ -7,7 +7,7 @@ use model::{ApplierOwner, DesiredObject, FolderPath, RefusalCode, RepoPath};
 use serde::Serialize;
 
 use super::outcome::Decision;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::subtree::Subtree;
 use kustomize::OpaqueInput;
 use kustomize::fidelity::matches_template;
@@ -168,7 +168,7 @@ impl fmt::Display for Omission {
     }
 }
 
-impl<'a> Planner<'a, '_> {
+impl<'a> Pass<'a, '_> {
     /// Leaves out an object without a document if the folder may make it in a way that we cannot see.
     pub(super) fn leave_out_unknown(&self, object: &DesiredObject) -> Option<Decision> {
         let (id, kind) = (object.id(), &object.served().kind);

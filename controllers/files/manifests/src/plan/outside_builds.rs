@@ -9,7 +9,7 @@ use std::sync::Arc;
 use model::{FolderPath, ReadError, Refusal, RepoPath};
 
 use super::built::Changes;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use kustomize::overlay::Overlay;
 use kustomize::{BuildError, Graph, Render, build_with, readers_of};
@@ -20,7 +20,7 @@ pub(super) struct OutsideBuilds {
     roots: Vec<FolderPath>,
 }
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Whether something outside of the folder reads it.
     pub(super) fn has_outside_builds(&mut self) -> Result<bool, ReadError> {
         if self.outside.is_none() {

@@ -13,7 +13,7 @@ use super::choose_application::Home;
 use super::choose_build::choose_build;
 use super::edits::Addition;
 use super::outcome::{Decision, PlacementSource};
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use super::wanted::without_defaults;
 use crate::folder::{is_kustomization, renamed};
@@ -23,7 +23,7 @@ use crate::placement::{
 use kustomize::Affixes;
 use kustomize::register::governing;
 
-impl<'a> Planner<'a, '_> {
+impl<'a> Pass<'a, '_> {
     /// Chooses a new document's path. Conflicts are resolved once all paths are known.
     pub(super) fn place(
         &mut self,

@@ -36,7 +36,7 @@ use kustomize::{Cache, Render};
 use yaml::encoding;
 
 /// Turns desired changes into work on files, and the work into edits and decisions.
-pub(crate) struct Planner<'a, 's> {
+pub(crate) struct Pass<'a, 's> {
     pub(super) tree: FileTree<'a>,
     pub(super) folder: AcceptedFolder<'a>,
     pub(super) policy: &'a Policy,
@@ -84,7 +84,7 @@ pub(crate) struct Planner<'a, 's> {
     pub(super) decisions: BTreeMap<ResourceId, Decision>,
 }
 
-impl<'a, 's> Planner<'a, 's> {
+impl<'a, 's> Pass<'a, 's> {
     pub(super) fn new(
         tree: FileTree<'a>,
         folder: AcceptedFolder<'a>,

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::applied::{edited_fields, is_edit};
 use super::deployed::{comparable, differ};
 use super::outcome::Decision;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use super::scope::{OtherReaders, scope};
 use super::substitution::applier_substitutes;
@@ -29,7 +29,7 @@ fn had_text(field: &FieldPath, old: &Value) -> bool {
         && value.is_some_and(|it| !it.is_boolean() && !scalars(it).is_empty())
 }
 
-impl<'a> Planner<'a, '_> {
+impl<'a> Pass<'a, '_> {
     /// Returns `None` unless exactly one build of the object's applier can have it from a remote input.
     pub(super) fn override_remote(
         &mut self,

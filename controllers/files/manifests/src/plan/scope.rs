@@ -8,7 +8,7 @@ use kustomize::change::Scope;
 use kustomize::{PatchMode, Render};
 use model::{FolderPath, RepoPath};
 
-use super::planner::Planner;
+use super::planner::Pass;
 use super::policy::Policy;
 
 /// What an attempt does with a value from a file that another deployment reads.
@@ -41,7 +41,7 @@ pub(super) fn scope<'s>(
     }
 }
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Returns the inputs of a build that stay as they are in a folder that people own.
     pub(super) fn read_only_files(
         &self,

@@ -16,7 +16,7 @@ use super::compare::{Expected, Problem, compare};
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::FileWork;
 use super::outcome::{Decision, FileContent};
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use kustomize::Render;
 use kustomize::overlay::Overlay;
@@ -66,7 +66,7 @@ impl Work {
     }
 }
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Applies the actions to the files and refuses what fails. Objects that cannot be written together are tried one
     /// by one.
     pub(super) fn write_files(

@@ -8,14 +8,14 @@ use serde_json::Value;
 use super::applied::is_edit;
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::outcome::Decision;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::wanted::without_namespace;
 use super::{Policy, RenderedFolder, refuse, sensitive};
 use crate::folder::AcceptedFolder;
 use crate::yaml::{self, FieldPath, Way};
 use kustomize::fidelity::{divergences, keep_tokens};
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Returns a field in which a write would add a token, which the applier would then replace.
     pub(super) fn new_token(
         &self,

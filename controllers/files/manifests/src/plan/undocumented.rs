@@ -8,11 +8,11 @@ use model::{Edit, FolderPath, RepoPath, ResourceId};
 use super::applied::{edited_fields, is_edit};
 use super::omission::Omission;
 use super::outcome::Decision;
-use super::planner::Planner;
+use super::planner::Pass;
 use super::refuse;
 use crate::placement::Neighbours;
 
-impl Planner<'_, '_> {
+impl Pass<'_, '_> {
     /// Refuses a change of an object whose document may be in a file that cannot be read.
     pub(super) fn refuse_unreadable(&self, id: &ResourceId) -> Option<Decision> {
         if self.folder.contains(id) {
