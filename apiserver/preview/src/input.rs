@@ -13,7 +13,7 @@ use model::{
 };
 use serde_json::{Map, Value};
 use status_store::{ApiHealth, RuleResolution, TargetStreams};
-use supervisor::Mirror;
+use supervisor::RunningTarget;
 use views::planner::{PlanError, PlanRequest};
 
 use crate::sharing::{sanitize, with_owners};
@@ -42,7 +42,7 @@ pub(crate) struct Input {
 }
 
 /// Reads what the request needs. Blocks while it asks the cluster.
-pub(crate) fn gather(mirror: &Mirror, request: &PlanRequest) -> Result<Input, PlanError> {
+pub(crate) fn gather(mirror: &RunningTarget, request: &PlanRequest) -> Result<Input, PlanError> {
     let mut input = Input {
         is_single: !matches!(request, PlanRequest::All),
         is_submitted: matches!(request, PlanRequest::Upsert(_) | PlanRequest::Delete(_)),
@@ -92,7 +92,7 @@ pub(crate) fn gather(mirror: &Mirror, request: &PlanRequest) -> Result<Input, Pl
 }
 
 /// Returns what the target watches. Fails at once if its cluster is known not to answer.
-fn collections(mirror: &Mirror) -> Result<BTreeMap<Collection, ServedType>, PlanError> {
+fn collections(mirror: &RunningTarget) -> Result<BTreeMap<Collection, ServedType>, PlanError> {
     let source = mirror.source.now();
     if let ApiHealth::Unreachable { message, .. } = &source.api {
         return Err(unavailable(format!(
@@ -130,7 +130,7 @@ pub(crate) fn omissions(streams: &TargetStreams) -> Vec<String> {
 
 /// Reads the live object of a submitted manifest, if the folder is shared and the target selects the object.
 fn shared_object(
-    mirror: &Mirror,
+    mirror: &RunningTarget,
     id: &ResourceId,
     served: &ServedType,
 ) -> Result<Option<Arc<DesiredObject>>, PlanError> {
@@ -155,7 +155,7 @@ fn not_discovered() -> PlanError {
 impl Input {
     fn read(
         &mut self,
-        mirror: &Mirror,
+        mirror: &RunningTarget,
         collection: &Collection,
         served: ServedType,
         only: Option<&ResourceId>,
@@ -201,7 +201,7 @@ impl Input {
     /// In a shared folder, returns a submitted object as a user's edit of the live one, or as a user's create.
     fn as_change(
         &mut self,
-        mirror: &Mirror,
+        mirror: &RunningTarget,
         object: DesiredObject,
         manifest: &LiveObject,
     ) -> Result<Edit, PlanError> {
@@ -219,7 +219,7 @@ impl Input {
     }
 
     /// Gives one object the intent that a sweep of its collection would give it.
-    fn read_one(&mut self, mirror: &Mirror, id: &ResourceId) -> Result<(), PlanError> {
+    fn read_one(&mut self, mirror: &RunningTarget, id: &ResourceId) -> Result<(), PlanError> {
         let mut collections = collections(mirror)?.into_iter();
         let Some((collection, served)) = collections.find(|(one, _)| one.holds(id)) else {
             return Ok(());
@@ -250,7 +250,7 @@ impl Input {
     /// Reads a manifest as if the API server had sent it.
     fn submitted(
         &mut self,
-        mirror: &Mirror,
+        mirror: &RunningTarget,
         manifest: &Map<String, Value>,
     ) -> Result<(LiveObject, ResourceId), PlanError> {
         let text = |key: &str| {

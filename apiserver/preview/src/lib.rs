@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use manifests::Folder;
 use model::{Collection, ResourceId, ServedType, TargetKey, TypeId};
 use status_store::Explanations;
-use supervisor::{Mirror, Mirrors};
+use supervisor::{Mirrors, RunningTarget};
 use views::PlanSource;
 use views::planner::{Plan, PlanError, PlanRequest};
 
@@ -42,7 +42,7 @@ impl Previewer {
         }
     }
 
-    fn mirror(&self, target: &TargetKey) -> Option<Arc<Mirror>> {
+    fn mirror(&self, target: &TargetKey) -> Option<Arc<RunningTarget>> {
         let mirror = self.mirrors.now().get(target).cloned();
         mirror.filter(|mirror| !mirror.is_paused)
     }

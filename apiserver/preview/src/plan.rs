@@ -10,14 +10,18 @@ use model::applier::SubstitutedSecrets;
 use model::{ApplierOwner, DesiredObject, FileTree, Namespace, ServedType};
 use planning::{Live, Planner};
 use rand::Rng as _;
-use supervisor::Mirror;
+use supervisor::RunningTarget;
 use views::planner::{Plan, PlanError};
 use writer::cycle::{Charts, Past, Unreadable, policy_of};
 
 use crate::input::Input;
 use crate::{answer, unavailable};
 
-pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result<Plan, PlanError> {
+pub(crate) fn run(
+    mirror: &RunningTarget,
+    input: &Input,
+    folder: &mut Folder,
+) -> Result<Plan, PlanError> {
     let config = &mirror.config;
     let base = mirror.branch.base().ok_or_else(|| {
         unavailable("its branch has not been fetched; see kubectl get branchstatuses")
@@ -86,7 +90,7 @@ pub(crate) fn run(mirror: &Mirror, input: &Input, folder: &mut Folder) -> Result
 
 /// Answers the planner's questions from the target's source cluster.
 struct Lookups<'a> {
-    mirror: &'a Mirror,
+    mirror: &'a RunningTarget,
     input: &'a Input,
 }
 
@@ -158,7 +162,7 @@ impl planning::Cluster for Lookups<'_> {
 }
 
 /// The error names local paths, so it goes to the log and not to the caller.
-fn unreadable(mirror: &Mirror, error: &dyn std::fmt::Display) -> PlanError {
+fn unreadable(mirror: &RunningTarget, error: &dyn std::fmt::Display) -> PlanError {
     tracing::warn!(target = %mirror.config.key, "cannot read the local store for a preview: {error}");
     unavailable("the local copy of its branch cannot be read at the moment; try again")
 }

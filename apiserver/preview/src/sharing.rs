@@ -3,10 +3,13 @@
 use model::capture::FolderKind;
 use model::fields::Ownership;
 use model::{DesiredObject, LeftOut, LiveObject};
-use supervisor::Mirror;
+use supervisor::RunningTarget;
 
 /// Returns the desired state of an object for the target.
-pub(crate) fn sanitize(mirror: &Mirror, live: &LiveObject) -> Result<DesiredObject, LeftOut> {
+pub(crate) fn sanitize(
+    mirror: &RunningTarget,
+    live: &LiveObject,
+) -> Result<DesiredObject, LeftOut> {
     mirror.config.capture.sanitize(
         live,
         FolderKind::owned_if(mirror.config.coordination.is_some()),
@@ -15,7 +18,7 @@ pub(crate) fn sanitize(mirror: &Mirror, live: &LiveObject) -> Result<DesiredObje
 
 /// Attaches the field managers, and marks the object of an applier that is known not to apply the target's folder.
 pub(crate) fn with_owners(
-    mirror: &Mirror,
+    mirror: &RunningTarget,
     object: DesiredObject,
     live: &LiveObject,
 ) -> DesiredObject {

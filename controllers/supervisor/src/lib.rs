@@ -23,7 +23,7 @@ mod workers;
 
 pub use event_loop::{Settings, Supervisor};
 pub use helm_service::{ChartLogin, ChartPrefix, HelmSettings, clean_up as stop_helm};
-pub use mirrors::{Mirror, Mirrors};
+pub use mirrors::{Mirrors, RunningTarget};
 pub use order::{
     BranchOrder, BranchSigning, BranchWriter, MirrorOrder, RemoteFactory, SigningSource,
     SourceOrder, SupervisorGone, SupervisorHandle, TargetEncryption,

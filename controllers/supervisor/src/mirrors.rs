@@ -16,13 +16,13 @@ use writer::cycle::{Catalogs, Inspection};
 /// The targets whose branch writer and source both run. Cloning is cheap, and clones share their content.
 #[derive(Clone, Default)]
 pub struct Mirrors {
-    running: Arc<ArcSwap<BTreeMap<TargetKey, Arc<Mirror>>>>,
+    running: Arc<ArcSwap<BTreeMap<TargetKey, Arc<RunningTarget>>>>,
     existing: watch::Sender<BTreeSet<TargetKey>>,
     edit_scopes: watch::Sender<BTreeSet<Scope>>,
 }
 
 /// One running target of any kind, between its source and its branch.
-pub struct Mirror {
+pub struct RunningTarget {
     pub config: TargetConfig,
     /// What its source's grants let it mirror.
     pub grant: source::SourceScope,
@@ -48,7 +48,7 @@ pub struct Mirror {
     pub(crate) stamp: [u64; 3],
 }
 
-impl Mirror {
+impl RunningTarget {
     /// Returns what its rules select, if it commits the edits of the operator's own cluster.
     pub fn local_edits(&self) -> Option<&Coverage> {
         let coverage = self.config.coordination.as_ref()?.coverage.as_ref();
@@ -58,7 +58,7 @@ impl Mirror {
 
 impl Mirrors {
     /// Returns the targets as they are now.
-    pub fn now(&self) -> Arc<BTreeMap<TargetKey, Arc<Mirror>>> {
+    pub fn now(&self) -> Arc<BTreeMap<TargetKey, Arc<RunningTarget>>> {
         self.running.load_full()
     }
 
@@ -81,7 +81,7 @@ impl Mirrors {
         self.existing.send_if_modified(|all| all.remove(target));
     }
 
-    pub(crate) fn set(&self, mirrors: BTreeMap<TargetKey, Arc<Mirror>>) {
+    pub(crate) fn set(&self, mirrors: BTreeMap<TargetKey, Arc<RunningTarget>>) {
         let coverages = mirrors.values().filter_map(|mirror| mirror.local_edits());
         let items = coverages.flat_map(|coverage| &coverage.items);
         let mut scopes = BTreeSet::from_iter(items.map(|item| item.scope.clone()));

@@ -142,7 +142,10 @@ pub(crate) enum Command {
     Refresh(GitBranchKey),
     PushNotice(GitBranchKey),
     WriterOf(TargetKey, oneshot::Sender<Option<BranchWriter>>),
-    MirrorOf(TargetKey, oneshot::Sender<Option<Arc<crate::Mirror>>>),
+    MirrorOf(
+        TargetKey,
+        oneshot::Sender<Option<Arc<crate::RunningTarget>>>,
+    ),
     SourceOf(TargetKey, oneshot::Sender<Option<SourceHandle>>),
     Record(TargetKey, writer::message::RecordRequest),
     RestoreFirst(TargetKey, writer::message::RecordRequest),
@@ -289,7 +292,7 @@ impl SupervisorHandle {
     }
 
     /// Returns a target whose branch writer and source both run.
-    pub async fn mirror_of(&self, target: &TargetKey) -> Option<Arc<crate::Mirror>> {
+    pub async fn mirror_of(&self, target: &TargetKey) -> Option<Arc<crate::RunningTarget>> {
         let (reply, answer) = oneshot::channel();
         let _gone = self.send(Command::MirrorOf(target.clone(), reply)).await;
         answer.await.ok()?

@@ -29,7 +29,7 @@ pub use index::{Index, name_of};
 pub use output::{Output, Provenance};
 pub use parent::{Given, GivenObject, Parent};
 pub use positions::Positions;
-pub use reach::{Entry, Reach, Route};
+pub use reach::{Entry, EntryPath, Reach};
 pub use readers::{
     Access, ClosedFiles, Instances, Obstacle, OtherRoot, Others, Own, OwnRelease, Permission,
     Readers,

@@ -12,7 +12,7 @@ use serde_json::{Map, Value, json};
 
 use crate::reach::kustomization_in;
 use crate::spec::Pairs;
-use crate::{Entry, Reach, Route, read_text};
+use crate::{Entry, EntryPath, Reach, read_text};
 
 /// The objects that an applier deploys for one [`Entry`].
 pub struct Output {
@@ -44,7 +44,7 @@ impl Provenance {
 
 impl Reach {
     /// Returns whether more than [names and components](Self::additions) can differ from the files at a route's end.
-    pub fn changes_values(&self, route: &Route) -> bool {
+    pub fn changes_values(&self, route: &EntryPath) -> bool {
         !route.is_direct
             || route.entry == Entry::Directory
             || !Overrides::default().builds_like(&self.build.overrides)

@@ -21,11 +21,11 @@ pub struct Reach {
     filter: Filter,
     /// The kustomization of its path, or else those that Flux finds below it.
     pub(crate) entries: BTreeSet<FolderPath>,
-    kustomizations: BTreeMap<FolderPath, Route>,
+    kustomizations: BTreeMap<FolderPath, EntryPath>,
     /// Each kustomization with one that it includes.
     inclusions: Vec<(FolderPath, FolderPath)>,
     /// The manifests that those kustomizations list.
-    resources: BTreeMap<RepoPath, Route>,
+    resources: BTreeMap<RepoPath, EntryPath>,
     /// Every file that its kustomizations read.
     inputs: BTreeSet<RepoPath>,
     pub(crate) component_inputs: BTreeSet<RepoPath>,
@@ -44,7 +44,7 @@ pub enum Entry {
 
 /// How a build gets to a kustomization or a file.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Route {
+pub struct EntryPath {
     pub entry: Entry,
     /// Whether no kustomization of the repository lies in between.
     pub is_direct: bool,
@@ -151,12 +151,12 @@ impl Reach {
             && self.filter.skipped() == other.filter.skipped()
     }
 
-    pub fn to_kustomization(&self, folder: &FolderPath) -> Option<&Route> {
+    pub fn to_kustomization(&self, folder: &FolderPath) -> Option<&EntryPath> {
         self.kustomizations.get(folder)
     }
 
     /// Returns the route to a manifest, which need not exist yet.
-    pub fn to_file(&self, file: &RepoPath) -> Option<Route> {
+    pub fn to_file(&self, file: &RepoPath) -> Option<EntryPath> {
         match self.scans(file) && self.filter.takes_manifest(file) {
             true => Some(self.direct(Entry::File(file.clone()))),
             false => self.resources.get(file).cloned(),
@@ -225,7 +225,7 @@ impl Reach {
     }
 
     /// Returns the files that rendering along a route needs, beyond those of the kustomization or file at its end.
-    pub fn further_inputs(&self, files: &Files, route: &Route) -> BTreeSet<RepoPath> {
+    pub fn further_inputs(&self, files: &Files, route: &EntryPath) -> BTreeSet<RepoPath> {
         let mut inputs = self.component_inputs.clone();
         inputs.extend(self.source_overrides());
         if !route.is_direct || route.entry == Entry::Directory {
@@ -262,12 +262,12 @@ impl Reach {
                     .any(|above| self.entries.contains(&above)))
     }
 
-    fn direct(&self, entry: Entry) -> Route {
+    fn direct(&self, entry: Entry) -> EntryPath {
         let build = &self.build;
         // References follow a renamed object across files, and a component may use any object.
         let is_coupled =
             !self.is_kustomized() && (build.naming.has_affixes() || !build.components.is_empty());
-        Route {
+        EntryPath {
             entry: if is_coupled { Entry::Directory } else { entry },
             is_direct: true,
             naming: Some(build.naming.clone()),
@@ -359,7 +359,7 @@ impl Reach {
         });
         let mut open = Vec::from_iter(entries);
         if !self.is_kustomized() {
-            let route = Route {
+            let route = EntryPath {
                 is_direct: false,
                 ..self.direct(Entry::Directory)
             };
@@ -386,7 +386,7 @@ impl Reach {
                 Naming::around
             };
             let naming = route.naming.map(|outer| combine(&outer, &reader.naming()));
-            let onward = Route {
+            let onward = EntryPath {
                 entry: route.entry,
                 is_direct: false,
                 naming,
@@ -432,9 +432,13 @@ fn inputs_of<'g>(
 }
 
 /// Adds a route to those that are known. Returns the result, unless it is the same as before.
-fn record<K: Ord>(routes: &mut BTreeMap<K, Route>, key: K, mut route: Route) -> Option<Route> {
+fn record<K: Ord>(
+    routes: &mut BTreeMap<K, EntryPath>,
+    key: K,
+    mut route: EntryPath,
+) -> Option<EntryPath> {
     if let Some(known) = routes.get(&key) {
-        route = Route {
+        route = EntryPath {
             entry: if known.entry == route.entry {
                 route.entry
             } else {

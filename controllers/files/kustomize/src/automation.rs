@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
 use model::{FileEntry, FileTree, Location, ReadError, RepoPath};
-use yaml::{FieldPath, Step};
+use yaml::{NodePath, Step};
 
 use crate::cache::index;
 use crate::change::counterpart;
@@ -59,7 +59,7 @@ impl<'r> AutomatedValues<'r> {
                 let at = Location {
                     path: file.clone(),
                     line: u32::try_from(above.matches('\n').count() + 1).ok(),
-                    field: Some(FieldPath::of_steps(path.clone()).to_string()),
+                    field: Some(NodePath::of_steps(path.clone()).to_string()),
                 };
                 values.push(AutomatedValue {
                     text: without_version(node.to_value().to_string()),

@@ -157,7 +157,7 @@ pub struct RenderedObject {
     /// Whether a generator merged into it or replaced it.
     pub is_merged: bool,
     /// The labels and annotations that it had before a kustomization set them.
-    pub restated: Vec<yaml::FieldPath>,
+    pub restated: Vec<yaml::NodePath>,
     /// The kustomizations and components that have transformed it. The root is the last.
     levels: Vec<object::Level>,
     /// Its content with references as they are written, if that differs.

@@ -1,7 +1,7 @@
 //! Objects during a build, and their identities.
 
 use super::node::{FileId, Node};
-use yaml::FieldPath;
+use yaml::NodePath;
 
 /// Kustomize's identity of an object at one stage of a build.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -147,7 +147,7 @@ pub(crate) struct Object {
     /// Fields that change together from now on, because kustomize wrote one value to all of them.
     pub(crate) ties: Vec<Vec<Way>>,
     /// The labels and annotations that it had before a kustomization set them.
-    pub(crate) restated: Vec<FieldPath>,
+    pub(crate) restated: Vec<NodePath>,
     pub(crate) dependencies: Dependencies,
 }
 
@@ -181,12 +181,12 @@ pub(crate) enum Step {
 }
 
 /// Converts a path to the form that the planner uses.
-pub(crate) fn field_path(way: &Way) -> FieldPath {
+pub(crate) fn field_path(way: &Way) -> NodePath {
     let steps = way.iter().map(|step| match step {
         Step::Key(key) => yaml::Step::Key(key.clone()),
         Step::Item(at) => yaml::Step::Item(*at),
     });
-    FieldPath::of_steps(steps.collect())
+    NodePath::of_steps(steps.collect())
 }
 
 /// A borrowed path used during traversal; nothing is copied until it is stored.

@@ -8,7 +8,7 @@ use super::node::{
     self, Derivation, Derived, ImagePart, ImageParts, Node, PieceSource, Site, Supplier,
 };
 use super::{Render, Rendered};
-use yaml::{FieldPath, Step};
+use yaml::{NodePath, Step};
 
 /// The supplier of a value, with its location.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,7 +66,7 @@ pub fn supplier(
     tree: FileTree<'_>,
     render: &Render,
     object: &Rendered,
-    field: &FieldPath,
+    field: &NodePath,
 ) -> Result<Option<Supply>, ReadError> {
     let mut node = &object.node;
     let mut found = site(&node.supplier);
@@ -101,7 +101,7 @@ pub fn additions(
     tree: FileTree<'_>,
     render: &Render,
     object: &Rendered,
-) -> Result<Vec<(FieldPath, Supply)>, ReadError> {
+) -> Result<Vec<(NodePath, Supply)>, ReadError> {
     let mut fields = Vec::new();
     gather(&object.node, &mut Vec::new(), &mut fields);
     let mut found = Vec::new();
@@ -114,7 +114,7 @@ pub fn additions(
 }
 
 /// Collects the values that no document supplies.
-fn gather(node: &Node, way: &mut Vec<Step>, fields: &mut Vec<FieldPath>) {
+fn gather(node: &Node, way: &mut Vec<Step>, fields: &mut Vec<NodePath>) {
     let mut below = |step: Step, node: &Node| {
         way.push(step);
         gather(node, way, fields);
@@ -134,7 +134,7 @@ fn gather(node: &Node, way: &mut Vec<Step>, fields: &mut Vec<FieldPath>) {
         node::Content::Scalar(_) => {
             let is_own = matches!(node.supplier, Supplier::Document(_) | Supplier::Synthesised);
             if !is_own {
-                fields.push(FieldPath::of_steps(way.clone()));
+                fields.push(NodePath::of_steps(way.clone()));
             }
         }
     }

@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use manifests::kustomize::change::marker;
-use manifests::yaml::{self, FieldLines, FieldPath, encoding};
+use manifests::yaml::{self, FieldLines, NodePath, encoding};
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
@@ -94,7 +94,7 @@ impl Source {
     pub(crate) fn line(&self, document: usize, path: &[Step]) -> Option<u32> {
         let Document { range, index, .. } = self.documents.get(document)?;
         let lines = FieldLines::read(&self.masked[range.clone()]).ok()?;
-        let line = lines.line_of(*index, &FieldPath::of_steps(yaml_steps(path).collect()))?;
+        let line = lines.line_of(*index, &NodePath::of_steps(yaml_steps(path).collect()))?;
         let before = self.masked[..range.start].matches('\n').count();
         // A mask of several lines has moved those after it.
         let has_moved = self.masks.iter().any(|(_, it)| it.contains('\n'));

@@ -10,7 +10,7 @@ use super::tree::{Document, Kind, Node};
 
 /// The path from a document's root to a value, displayed as `spec.ports[0].name`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct FieldPath(Vec<Step>);
+pub struct NodePath(Vec<Step>);
 
 /// One segment of a path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -35,7 +35,7 @@ pub struct Way<'a> {
     last: Option<(&'a Way<'a>, BorrowedStep<'a>)>,
 }
 
-impl FieldPath {
+impl NodePath {
     /// Builds a path from keys.
     pub fn of_keys(keys: &[&str]) -> Self {
         Self(
@@ -72,7 +72,7 @@ impl Way<'_> {
     }
 
     /// Returns the owned path.
-    pub fn path(&self) -> FieldPath {
+    pub fn path(&self) -> NodePath {
         let way = std::iter::successors(self.last, |(up, _)| up.last);
         let mut steps: Vec<Step> = way
             .map(|(_, step)| match step {
@@ -81,11 +81,11 @@ impl Way<'_> {
             })
             .collect();
         steps.reverse();
-        FieldPath(steps)
+        NodePath(steps)
     }
 }
 
-impl fmt::Display for FieldPath {
+impl fmt::Display for NodePath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, step) in self.0.iter().enumerate() {
             match step {
@@ -115,7 +115,7 @@ impl FieldLines {
     }
 
     /// Returns the line of a field, from 1. A missing field gets the line of its nearest ancestor.
-    pub fn line_of(&self, document: usize, field: &FieldPath) -> Option<u32> {
+    pub fn line_of(&self, document: usize, field: &NodePath) -> Option<u32> {
         let document = self.documents.get(document)?;
         let keys = field.steps().iter().map(Step::as_borrowed);
         let offset = offset_of(&document.root, keys).unwrap_or_else(|| document.first_byte());
@@ -124,7 +124,7 @@ impl FieldLines {
     }
 
     /// Returns the first field that starts on a line (1-based), unless a duplicate key overrides it.
-    pub fn field_in(&self, document: usize, line: u32) -> Option<FieldPath> {
+    pub fn field_in(&self, document: usize, line: u32) -> Option<NodePath> {
         let index = usize::try_from(line).ok()?.checked_sub(1)?;
         let start = *self.starts.get(index)?;
         let end = self.starts.get(index + 1).copied().unwrap_or(usize::MAX);
@@ -136,7 +136,7 @@ impl FieldLines {
 }
 
 /// Finds the first key that starts in the byte range.
-fn descend(node: &Node, line: &Range<usize>, way: Way<'_>, found: &mut Option<FieldPath>) {
+fn descend(node: &Node, line: &Range<usize>, way: Way<'_>, found: &mut Option<NodePath>) {
     match &node.kind {
         Kind::Mapping { entries, .. } => {
             for entry in entries {
@@ -213,12 +213,12 @@ pub(crate) fn offset_of<'a>(
 mod tests {
     use super::*;
 
-    fn path(text: &str) -> FieldPath {
+    fn path(text: &str) -> NodePath {
         let steps = text.split('/').map(|step| match step.parse() {
             Ok(index) => Step::Item(index),
             Err(_) => Step::Key(step.to_owned()),
         });
-        FieldPath(steps.collect())
+        NodePath(steps.collect())
     }
 
     #[test]
@@ -280,6 +280,6 @@ mod tests {
             "metadata.labels[\"app.kubernetes.io/name\"]"
         );
         assert_eq!(path("spec/ports/0/name").to_string(), "spec.ports[0].name");
-        assert_eq!(FieldPath::default().to_string(), "");
+        assert_eq!(NodePath::default().to_string(), "");
     }
 }

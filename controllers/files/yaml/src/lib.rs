@@ -43,7 +43,7 @@ pub use edit::{EditError, edit};
 pub use emit::canonical;
 pub use event::Style;
 pub use event::SyntaxError;
-pub use field_path::{BorrowedStep, FieldLines, FieldPath, Step, Way};
+pub use field_path::{BorrowedStep, FieldLines, NodePath, Step, Way};
 pub use framing::only_header;
 pub use framing::{append, remove};
 pub use repair::{RepairKind, repairs};

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::Value;
 
-use crate::{FieldPath, Step};
+use crate::{NodePath, Step};
 
 /// The field of a `List` that holds its objects.
 pub const ITEMS: &str = "items";
@@ -48,11 +48,11 @@ impl Position {
     }
 
     /// Returns the path from the root of the document to a field of the object.
-    pub fn path_to(self, field: &[Step]) -> FieldPath {
+    pub fn path_to(self, field: &[Step]) -> NodePath {
         let item = self
             .item
             .map(|item| [Step::Key(ITEMS.to_owned()), Step::Item(item)]);
-        FieldPath::of_steps(item.into_iter().flatten().chain(field.to_vec()).collect())
+        NodePath::of_steps(item.into_iter().flatten().chain(field.to_vec()).collect())
     }
 }
 

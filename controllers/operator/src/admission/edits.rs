@@ -8,7 +8,7 @@ use model::capture::FolderKind;
 use model::keep_live::{EditedField, is_protectable};
 use model::{ApplierOwner, FieldPath, LiveObject, Namespace, ObjectName, ResourceId, ServedType};
 use serde_json::{Map, Value};
-use supervisor::Mirror;
+use supervisor::RunningTarget;
 
 use super::warning::adds_credential;
 use super::{Reviewer, is_by_editor, watched_as};
@@ -50,7 +50,7 @@ impl Reviewer {
         ))
     }
 
-    fn edit_for(&self, mirror: &Mirror, write: &Write) -> Option<Review> {
+    fn edit_for(&self, mirror: &RunningTarget, write: &Write) -> Option<Review> {
         let config = &mirror.config;
         if !is_by_editor(mirror, write) || config.suspended || write.sub_resource == "status" {
             return None;
@@ -108,7 +108,7 @@ impl Reviewer {
 
 /// Returns the object's applier and the edited fields, or `None` if nothing of the write is committed.
 fn changed_fields(
-    mirror: &Mirror,
+    mirror: &RunningTarget,
     served: &Arc<ServedType>,
     states: States<'_>,
 ) -> Option<(Option<ApplierOwner>, Vec<EditedField>)> {

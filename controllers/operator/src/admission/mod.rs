@@ -16,7 +16,7 @@ use attribution::AdmissionSource;
 use attribution::admission::Write;
 use model::capture::Origin;
 use model::{Author, Namespace, ServedType};
-use supervisor::{Mirror, Mirrors};
+use supervisor::{Mirrors, RunningTarget};
 
 pub(crate) use self::unwatched::UnwatchedSink;
 pub(crate) use self::updates::UpdateSink;
@@ -78,14 +78,14 @@ fn started_run(write: &Write) -> Option<Run> {
     Run::started_by(&write.type_id, &old.into(), &new.into())
 }
 
-fn is_by_editor(mirror: &Mirror, write: &Write) -> bool {
+fn is_by_editor(mirror: &RunningTarget, write: &Write) -> bool {
     let manager = Some(write.manager.as_str()).filter(|name| !name.is_empty());
     let author = Author::Actor(write.user.clone());
     mirror.config.capture.writer(&author, manager) == Origin::Editor
 }
 
 /// Returns a type as a target's cluster serves it, whether or not it is watched.
-fn served_type(mirror: &Mirror, write: &Write) -> Option<ServedType> {
+fn served_type(mirror: &RunningTarget, write: &Write) -> Option<ServedType> {
     let catalog = mirror.types.now();
     let mut types = catalog.types.iter();
     types
@@ -94,7 +94,7 @@ fn served_type(mirror: &Mirror, write: &Write) -> Option<ServedType> {
 }
 
 /// Returns the type under which a target watches the written object. A Scale has no labels, so any selector may match.
-fn watched_as(mirror: &Mirror, write: &Write) -> Option<ServedType> {
+fn watched_as(mirror: &RunningTarget, write: &Write) -> Option<ServedType> {
     let object = write.object.as_ref().or(write.old_object.as_ref())?;
     let metadata = object
         .get("metadata")

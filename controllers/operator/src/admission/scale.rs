@@ -5,7 +5,7 @@ use std::time::Duration;
 use aggregation::server::Answer;
 use attribution::admission::Write;
 use model::{Namespace, ObjectName, ResourceId};
-use supervisor::{Mirror, Mirrors};
+use supervisor::{Mirrors, RunningTarget};
 
 use super::{is_by_editor, served_type};
 
@@ -20,7 +20,7 @@ pub(super) fn answer(
     fallback: Option<String>,
 ) -> Answer {
     // An autoscaler's write causes no read, and neither does any beside a mirror.
-    let may_warn = |mirror: &Mirror| {
+    let may_warn = |mirror: &RunningTarget| {
         mirror.connection.is_own_cluster()
             && mirror.config.coordination.is_some()
             && is_by_editor(mirror, &scale)
@@ -41,7 +41,7 @@ pub(super) fn answer(
 }
 
 /// Returns the write with the live object as both states, since no warning depends on the count.
-async fn as_update(mirror: &Mirror, scale: Write) -> Option<Write> {
+async fn as_update(mirror: &RunningTarget, scale: Write) -> Option<Write> {
     let metadata = scale.old_object.as_ref()?.get("metadata")?;
     let id = ResourceId {
         type_id: scale.type_id.clone(),

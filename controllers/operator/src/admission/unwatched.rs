@@ -9,7 +9,7 @@ use attribution::AdmissionSource;
 use attribution::admission::Write;
 use model::capture::FolderKind;
 use model::{Capture, DesiredObject, LiveObject};
-use supervisor::{Mirror, Mirrors};
+use supervisor::{Mirrors, RunningTarget};
 
 use super::warning::{WILL_BE_RESTORED, is_deployed};
 use super::{is_by_editor, scale, served_type, watched_as};
@@ -52,12 +52,12 @@ fn warning(mirrors: &Mirrors, write: &Write) -> Option<String> {
     let object = without_content(local, write).filter(is_deployed)?;
 
     // A rule counts before its watch has started.
-    let is_watched_by = |mirror: &Mirror| {
+    let is_watched_by = |mirror: &RunningTarget| {
         let edits = mirror.local_edits();
         edits.is_some_and(|coverage| coverage.selects(&object))
             || watched_as(mirror, write).is_some()
     };
-    let is_expected_by = |mirror: &Mirror| {
+    let is_expected_by = |mirror: &RunningTarget| {
         let edits = mirror.local_edits();
         edits.is_some_and(|coverage| coverage.surrounds(&object))
             && !mirror.config.capture.exclude.excludes_object(object.id())
@@ -78,7 +78,7 @@ fn warning(mirrors: &Mirrors, write: &Write) -> Option<String> {
 }
 
 /// Returns the stored object with only its metadata, unless no target would ever capture it.
-fn without_content(mirror: &Mirror, write: &Write) -> Option<DesiredObject> {
+fn without_content(mirror: &RunningTarget, write: &Write) -> Option<DesiredObject> {
     let stored = write.old_object.as_ref()?.iter();
     let header =
         stored.filter(|(key, _)| ["apiVersion", "kind", "metadata"].contains(&key.as_str()));

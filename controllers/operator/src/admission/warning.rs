@@ -7,7 +7,7 @@ use manifests::text_check::passwords;
 use model::capture::{FolderKind, HelmValues, NoDocumentReason};
 use model::{ApplierOwner, ApplierRole, Capture, DesiredObject, LiveObject, ResourceId};
 use serde_json::Value;
-use supervisor::{Mirror, Mirrors};
+use supervisor::{Mirrors, RunningTarget};
 
 use super::{is_by_editor, watched_as};
 
@@ -58,7 +58,7 @@ pub(super) fn warning(mirrors: &Mirrors, write: &Write) -> Option<String> {
     let has_label = model::pause::has_label(written.filter(|_| write.sub_resource.is_empty())?);
     let all = mirrors.now();
     let is_paused = has_label && write.manager != model::pause::FIELD_MANAGER;
-    let warns = |mirror: &Mirror| {
+    let warns = |mirror: &RunningTarget| {
         let config = &mirror.config;
         (config.capture.edits_only || (is_paused && config.coordination.is_some()))
             && !config.suspended
@@ -109,7 +109,7 @@ pub(super) fn warning(mirrors: &Mirrors, write: &Write) -> Option<String> {
         if !is_deletion && old.as_ref().is_some_and(|old| only_reorders(old, object)) {
             return Some(ONLY_AN_ORDER.to_owned());
         }
-        let stays_in_git = |it: &&Mirror| keeps_document(it, &served.kind, object.id());
+        let stays_in_git = |it: &&RunningTarget| keeps_document(it, &served.kind, object.id());
         let is_restored =
             is_deletion && object.applier().is_some() && watchers.iter().all(stays_in_git);
         return is_restored.then(|| WILL_BE_RESTORED.to_owned());
@@ -143,7 +143,7 @@ pub(super) fn is_deployed(object: &DesiredObject) -> bool {
 }
 
 /// Returns whether a target's prune mode keeps the document of an object that is deleted now.
-fn keeps_document(mirror: &Mirror, kind: &str, id: &ResourceId) -> bool {
+fn keeps_document(mirror: &RunningTarget, kind: &str, id: &ResourceId) -> bool {
     let now = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or_default();
     mirror.branch.keeps_document(&mirror.config, kind, id, now)
 }
@@ -154,7 +154,7 @@ pub(super) fn adds_credential(old: Option<&DesiredObject>, new: &DesiredObject) 
 }
 
 /// A folder that is a plain mirror takes the objects of every applier.
-fn may_take(mirror: &Mirror, object: &DesiredObject) -> bool {
+fn may_take(mirror: &RunningTarget, object: &DesiredObject) -> bool {
     if mirror.config.applications().is_some() && object.resource_set().is_some() {
         return false;
     }

@@ -7,7 +7,7 @@ use status_store::{BranchEntry, Directory, SourceEntry};
 
 use super::Supervisor;
 use crate::catalogs::Cluster;
-use crate::mirrors::{Mirror, Mirrors};
+use crate::mirrors::{Mirrors, RunningTarget};
 
 impl Supervisor {
     /// Keeps `mirrors` up to date once the supervisor runs.
@@ -37,7 +37,7 @@ impl Supervisor {
                 .filter(|mirror| mirror.stamp == stamp && mirror.is_paused == placement.is_paused);
             let mirror = unchanged.cloned().unwrap_or_else(|| {
                 let encryption = order.encryption.as_ref();
-                Arc::new(Mirror {
+                Arc::new(RunningTarget {
                     config: order.config.clone(),
                     grant: order.grant.clone(),
                     appliers: order.appliers.clone(),

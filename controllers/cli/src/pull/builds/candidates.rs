@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use deployed::Route;
+use deployed::EntryPath;
 use manifests::kustomize::{self, Additions, BuildError, Cache, FILE_NAMES, Graph};
 use manifests::{TypeCatalog, yaml};
 use model::ignore::IgnoreRules;
@@ -77,7 +77,7 @@ impl Candidate {
     }
 
     /// Returns how an applier gets to it.
-    pub(super) fn route(&self, applied: &Applied) -> Option<Route> {
+    pub(super) fn route(&self, applied: &Applied) -> Option<EntryPath> {
         match self.is_kustomized {
             true => applied.reach.to_kustomization(&self.folder).cloned(),
             false => self.own.iter().find_map(|file| applied.reach.to_file(file)),

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::node::{Content, Node};
-use yaml::{FieldPath, Step, counterparts, same};
+use yaml::{NodePath, Step, counterparts, same};
 
 /// Path to a value in an object.
 pub(super) type Steps = Vec<Step>;
@@ -75,7 +75,7 @@ pub(crate) fn counterpart<'w>(node: &Node, wanted: &'w Value, way: &[Step]) -> O
 
 /// Formats a path for messages.
 pub(super) fn spelled(way: &[Step]) -> String {
-    FieldPath::of_steps(way.to_vec()).to_string()
+    NodePath::of_steps(way.to_vec()).to_string()
 }
 
 fn compare<'n>(node: &'n Node, wanted: &'n Value, way: &mut Steps, found: &mut Vec<Delta<'n>>) {

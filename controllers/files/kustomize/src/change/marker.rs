@@ -10,7 +10,7 @@ use super::delta::Steps;
 use super::target::Written;
 use crate::FILE_NAMES;
 use yaml::encoding;
-use yaml::{FieldLines, FieldPath, Step};
+use yaml::{FieldLines, NodePath, Step};
 
 pub const MARKER: &str = " # GitOps Reverser removes this when it is no longer needed";
 
@@ -265,7 +265,7 @@ pub(super) fn line_of(index: &FieldLines, path: &[Step]) -> Option<u32> {
     let [Step::Item(document), field @ ..] = path else {
         return None;
     };
-    index.line_of(*document, &FieldPath::of_steps(field.to_vec()))
+    index.line_of(*document, &NodePath::of_steps(field.to_vec()))
 }
 
 /// Returns the outermost key or item that starts in a line, unless a sibling starts there too.

@@ -10,7 +10,7 @@ use super::delta::spelled;
 use super::target::{DesiredValue, FileLocation, InputEdit, Part, Placed, Written};
 use crate::generator::edit;
 use crate::image_reference::ImageReference;
-use yaml::{FieldLines, FieldPath, Step};
+use yaml::{FieldLines, NodePath, Step};
 
 /// Why an edit cannot be applied.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ pub(super) fn edited(
 pub(super) fn place(edit: &InputEdit, content: &[u8]) -> Location {
     let line = match &edit.target.place {
         FileLocation::Value(written) => yaml::encoding::decode(content).and_then(|text| {
-            let field = FieldPath::of_steps(written.way.clone());
+            let field = NodePath::of_steps(written.way.clone());
             FieldLines::read(&text)
                 .ok()?
                 .line_of(written.document, &field)

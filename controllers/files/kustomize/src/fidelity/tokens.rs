@@ -6,19 +6,19 @@ use std::ops::Range;
 use serde_json::Value;
 
 use super::references::References;
-use yaml::{FieldPath, Way};
+use yaml::{NodePath, Way};
 
 /// A token whose field is different or missing in the live object.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Divergence<'a> {
     /// The field of the document.
-    pub field: FieldPath,
+    pub field: NodePath,
     /// The value in the document.
     pub held: &'a Value,
     /// The value in the live object.
     pub live: Option<&'a Value>,
     /// The outermost ancestor field that the live object lacks, if it has no value.
-    pub missing: Option<FieldPath>,
+    pub missing: Option<NodePath>,
     /// Whether a reference to a secret is lost.
     pub is_reference: bool,
     /// Whether a `${…}` is lost.

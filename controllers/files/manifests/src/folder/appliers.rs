@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use deployed::{Entry, Output, Positions, Reach, Route};
+use deployed::{Entry, EntryPath, Output, Positions, Reach};
 use kustomize::{Additions, Cache};
 use model::{ApplierBuild, FileChange, FileTree, Files, FolderPath, Naming, ReadError, RepoPath};
 
@@ -153,13 +153,13 @@ impl Appliers {
         self.all.is_empty()
     }
 
-    pub(crate) fn of_file(&self, file: &RepoPath) -> Vec<(&Applier, Route)> {
+    pub(crate) fn of_file(&self, file: &RepoPath) -> Vec<(&Applier, EntryPath)> {
         self.near(file)
             .filter_map(|applier| Some((applier, applier.reach.to_file(file)?)))
             .collect()
     }
 
-    pub(crate) fn of_kustomization(&self, root: &FolderPath) -> Vec<(&Applier, Route)> {
+    pub(crate) fn of_kustomization(&self, root: &FolderPath) -> Vec<(&Applier, EntryPath)> {
         let positions = self.positions.including(root).iter();
         positions
             .map(|position| &*self.all[*position])
@@ -186,8 +186,8 @@ impl Appliers {
 
 /// Returns what all of the nearest appliers do. If they differ, a document stands for none of their objects.
 fn agreed<T: PartialEq>(
-    mut routes: Vec<(&Applier, Route)>,
-    setting: impl Fn(&Applier, Route) -> Option<T>,
+    mut routes: Vec<(&Applier, EntryPath)>,
+    setting: impl Fn(&Applier, EntryPath) -> Option<T>,
 ) -> Option<T> {
     if routes.iter().any(|(_, route)| route.is_direct) {
         routes.retain(|(_, route)| route.is_direct);

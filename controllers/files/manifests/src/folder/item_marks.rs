@@ -2,7 +2,7 @@
 
 use kustomize::change::marker::children;
 use serde_json::Value;
-use yaml::{FieldLines, FieldPath, Step};
+use yaml::{FieldLines, NodePath, Step};
 
 use super::removal_mark::{BEFORE_OBJECT, RemovalMark};
 
@@ -43,7 +43,7 @@ impl RemovalMark {
         for (document, value) in documents.iter().enumerate() {
             for (path, name) in listed_objects(value, &[]) {
                 let field =
-                    FieldPath::of_steps([path, vec![Step::Key("apiVersion".into())]].concat());
+                    NodePath::of_steps([path, vec![Step::Key("apiVersion".into())]].concat());
                 let number = index.line_of(document, &field);
                 let line =
                     number.and_then(|it| lines.get_mut(usize::try_from(it).ok()?.checked_sub(1)?));

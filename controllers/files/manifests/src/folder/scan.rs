@@ -12,7 +12,7 @@ use super::open_text::OpenText;
 use super::recipients::recipients_of;
 use super::removal_mark::read_marks;
 use super::role::{Part, Role, role};
-use crate::yaml::{self, FieldLines, FieldPath, Reading};
+use crate::yaml::{self, FieldLines, NodePath, Reading};
 use model::ignore::pattern_of;
 use yaml::encoding::{self, manifest_text};
 use yaml::position::{Position, list_item, list_items};
@@ -371,7 +371,7 @@ impl Scan<'_> {
                 item: Some(item),
             };
             let line_of = |keys: &[&str]| {
-                let field = position.path_to(FieldPath::of_keys(keys).steps());
+                let field = position.path_to(NodePath::of_keys(keys).steps());
                 places
                     .and_then(|places| places.line_of(document, &field))
                     .unwrap_or(list.line)

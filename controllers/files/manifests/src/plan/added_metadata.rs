@@ -10,7 +10,7 @@ use model::{Edit, FileEntry, FileTree};
 use serde_json::{Map, Value};
 
 use crate::folder::Document;
-use crate::yaml::{FieldPath, Step};
+use crate::yaml::{NodePath, Step};
 use kustomize::Rendered;
 use kustomize::node::{Content, Node, Supplier};
 use yaml::encoding;
@@ -22,7 +22,7 @@ const CREATED_WITHOUT: &str =
 /// What a new document does about the metadata that its build adds.
 pub(super) enum Adjustment {
     /// It leaves these fields to the build.
-    Trim(Vec<FieldPath>),
+    Trim(Vec<NodePath>),
     /// It notes that the object lacks some. It keeps the others, which records the part that the object had.
     Mark,
 }
@@ -52,7 +52,7 @@ pub(super) fn keep_unapplied(
     }
     let live = Value::Object(object.value());
     let was_applied =
-        |field: &FieldPath| get(&live, field).is_some() || is_removed(object, &live, field);
+        |field: &NodePath| get(&live, field).is_some() || is_removed(object, &live, field);
     if added.iter().any(|(field, _)| was_applied(field)) || !was_created_without() {
         return;
     }
@@ -66,12 +66,12 @@ pub(super) fn keep_unapplied(
 /// Returns whether a field is a label or annotation that the build adds.
 pub(super) fn is_added(rendered: &Rendered, field: &model::FieldPath) -> bool {
     let steps = field.keys().map(|key| Step::Key(key.to_owned()));
-    let field = FieldPath::of_steps(steps.collect());
+    let field = NodePath::of_steps(steps.collect());
     added(rendered).iter().any(|(own, _)| *own == field)
 }
 
 /// Returns the first label or annotation that the live object lacks and that applying must not add.
-pub(super) fn first_obstacle(rendered: &Rendered, live: &Value) -> Option<(FieldPath, Obstacle)> {
+pub(super) fn first_obstacle(rendered: &Rendered, live: &Value) -> Option<(NodePath, Obstacle)> {
     let added = added(rendered).into_iter();
     let mut missing = added.filter(|(field, _)| get(live, field).is_none());
     missing.find_map(|(field, _)| obstacle(rendered, &field).map(|why| (field, why)))
@@ -109,7 +109,7 @@ pub(super) fn is_marked(tree: FileTree<'_>, document: &Document) -> bool {
 }
 
 /// Removes repeated fields from a document. A selector keeps at least one label, and so does the template it selects.
-pub(super) fn trim(document: Map<String, Value>, repeated: &[FieldPath]) -> Map<String, Value> {
+pub(super) fn trim(document: Map<String, Value>, repeated: &[NodePath]) -> Map<String, Value> {
     let mut document = Value::Object(document);
     let mut selectors: BTreeMap<&[Step], BTreeSet<&Step>> = BTreeMap::new();
     for field in repeated.iter().filter(|field| owner(field).is_none()) {
@@ -118,7 +118,7 @@ pub(super) fn trim(document: Map<String, Value>, repeated: &[FieldPath]) -> Map<
         }
     }
     selectors.retain(|selector, keys| {
-        let labels = get(&document, &FieldPath::of_steps(selector.to_vec()));
+        let labels = get(&document, &NodePath::of_steps(selector.to_vec()));
         labels
             .and_then(Value::as_object)
             .is_some_and(|labels| labels.len() == keys.len())
@@ -137,7 +137,7 @@ pub(super) fn trim(document: Map<String, Value>, repeated: &[FieldPath]) -> Map<
 }
 
 /// Returns the labels and annotations that the build adds and the document does not have.
-fn added(rendered: &Rendered) -> Vec<(FieldPath, &Value)> {
+fn added(rendered: &Rendered) -> Vec<(NodePath, &Value)> {
     let is_pair =
         |node: &Node| matches!(node.supplier, Supplier::Label(_) | Supplier::Annotation(_));
     let mut found = Vec::new();
@@ -146,7 +146,7 @@ fn added(rendered: &Rendered) -> Vec<(FieldPath, &Value)> {
         let below = |step: Step| [steps.as_slice(), &[step]].concat();
         match &node.content {
             Content::Scalar(value) if is_pair(node) => {
-                found.push((FieldPath::of_steps(steps), value));
+                found.push((NodePath::of_steps(steps), value));
             }
             Content::Scalar(_) => {}
             Content::Sequence(items) => {
@@ -165,7 +165,7 @@ fn added(rendered: &Rendered) -> Vec<(FieldPath, &Value)> {
 }
 
 /// Returns the path of the object or template whose label or annotation a field is.
-fn owner(field: &FieldPath) -> Option<&[Step]> {
+fn owner(field: &NodePath) -> Option<&[Step]> {
     match field.steps() {
         [owner @ .., Step::Key(metadata), Step::Key(map), _]
             if metadata == "metadata" && (map == "labels" || map == "annotations") =>
@@ -176,7 +176,7 @@ fn owner(field: &FieldPath) -> Option<&[Step]> {
     }
 }
 
-fn obstacle(rendered: &Rendered, field: &FieldPath) -> Option<Obstacle> {
+fn obstacle(rendered: &Rendered, field: &NodePath) -> Option<Obstacle> {
     let Some(owner) = owner(field) else {
         return Some(Obstacle::Selector);
     };
@@ -186,7 +186,7 @@ fn obstacle(rendered: &Rendered, field: &FieldPath) -> Option<Obstacle> {
 }
 
 /// Whether the change that is being written removed a field.
-fn is_removed(object: &Edit, live: &Value, field: &FieldPath) -> bool {
+fn is_removed(object: &Edit, live: &Value, field: &NodePath) -> bool {
     let keys = field.steps().iter().map_while(|step| match step {
         Step::Key(key) => Some(key.as_str()),
         Step::Item(_) => None,
@@ -196,7 +196,7 @@ fn is_removed(object: &Edit, live: &Value, field: &FieldPath) -> bool {
     changed.any(|changed| changed.overlaps(&field) && changed.get(live).is_none())
 }
 
-fn get<'v>(value: &'v Value, field: &FieldPath) -> Option<&'v Value> {
+fn get<'v>(value: &'v Value, field: &NodePath) -> Option<&'v Value> {
     field.steps().iter().try_fold(value, |at, step| match step {
         Step::Key(key) => at.get(key),
         Step::Item(index) => at.get(index),

@@ -18,7 +18,7 @@ use super::settle::normalizer;
 use super::unwritten::Comparison;
 use super::wanted::{comparable_in, scaled, wanted, without_namespace};
 use crate::folder::Made;
-use crate::yaml::{self, FieldPath};
+use crate::yaml::{self, NodePath};
 use kustomize::change::{DesiredChange, ObjectKey, change_render};
 use kustomize::fidelity::{divergences, has_tokens, keep_known, keep_rendered};
 use kustomize::overlay::Overlay;
@@ -76,7 +76,7 @@ impl Pass<'_, '_> {
             }
             let version = held.get("apiVersion").and_then(Value::as_str);
             if version != Some(&*object.served().api_version()) {
-                let field = FieldPath::of_keys(&["apiVersion"]);
+                let field = NodePath::of_keys(&["apiVersion"]);
                 let at = self.supply(render, rendered, &field, &path)?;
                 let written = version.unwrap_or_default();
                 let refusal = refuse::other_version_at(id, at, written, object);
@@ -159,7 +159,7 @@ impl Pass<'_, '_> {
         &self,
         render: &Render,
         rendered: &Rendered,
-        field: &FieldPath,
+        field: &NodePath,
         fallback: &RepoPath,
     ) -> Result<Location, ReadError> {
         let supply = supplier(self.tree, render, rendered, field)?;

@@ -11,7 +11,7 @@ use super::explain::first_gap;
 use super::policy::Policy;
 use super::wanted::{comparable_built, without_namespace};
 use crate::folder::AcceptedFolder;
-use crate::yaml::FieldPath;
+use crate::yaml::NodePath;
 use kustomize::fidelity::keep_derived;
 use kustomize::{Render, Rendered};
 
@@ -32,7 +32,7 @@ pub(super) struct Expected<'w> {
 pub(super) struct Problem {
     pub(super) message: String,
     /// The position of an object of the build, and its field.
-    pub(super) at: Option<(usize, FieldPath)>,
+    pub(super) at: Option<(usize, NodePath)>,
 }
 
 impl Expected<'_> {
@@ -142,7 +142,7 @@ fn mismatch(
     rendered: &Rendered,
     object: &Edit,
     policy: &Policy,
-) -> Option<(String, Option<FieldPath>)> {
+) -> Option<(String, Option<NodePath>)> {
     let live = Value::Object(object.new_document());
     if is_as_wanted(rendered, &live) {
         return None;
@@ -178,7 +178,7 @@ fn whole(message: String) -> Problem {
 }
 
 /// Returns the first field in which an object is not as wanted, apart from its namespace.
-fn difference(object: &Rendered, wanted: &Value) -> Option<FieldPath> {
+fn difference(object: &Rendered, wanted: &Value) -> Option<NodePath> {
     let built = without_namespace(object.node.to_value());
     let mut wanted = without_namespace(wanted.clone());
     keep_derived(&object.node, &mut wanted);

@@ -7,7 +7,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use deployed::{Entry, Output, Provenance, Route};
+use deployed::{Entry, EntryPath, Output, Provenance};
 use kustomize::Cache;
 use model::{ApplierOwner, DesiredObject, FieldPath, FileTree, FolderPath, ResourceId};
 use serde_json::Value;
@@ -32,7 +32,7 @@ type Part = (ApplierOwner, FolderPath, Entry);
 /// How one object gets into the cluster.
 pub(super) struct Supply<'a> {
     applier: &'a Applier,
-    route: Route,
+    route: EntryPath,
     provenance: Provenance,
     /// The folder's build that gives it.
     root: Option<&'a FolderPath>,
@@ -107,7 +107,7 @@ impl<'a> DeployedBuilds<'a> {
             (appliers.of_file(&document.path), provenance, None)
         };
 
-        let rank = |(applier, route): &(&Applier, Route)| {
+        let rank = |(applier, route): &(&Applier, EntryPath)| {
             (Some(&applier.reach.build.owner) == owner, route.is_direct)
         };
         let (applier, route) = routes.into_iter().max_by_key(rank)?;

@@ -58,7 +58,7 @@ pub(super) enum Encrypted {
     /// Not written, because this token would be overwritten.
     Diverged(Token),
     /// Not written, because this field would get a token. Flux substitutes after it has decrypted.
-    NewToken(yaml::FieldPath),
+    NewToken(yaml::NodePath),
     /// Not compared, because its data key is unavailable.
     Locked(NotEncrypted),
 }

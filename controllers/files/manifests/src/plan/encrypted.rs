@@ -19,7 +19,7 @@ use super::sensitive::{self, Token};
 use super::substitution::is_substituted;
 use super::texts::OpenFile;
 use crate::folder::{Document, Made};
-use crate::yaml::{self, FieldPath};
+use crate::yaml::{self, NodePath};
 use kustomize::change::supplied;
 use kustomize::fidelity::keep_rendered;
 use kustomize::supplier::{Supply, SupplyKind, additions};
@@ -398,7 +398,7 @@ pub(super) fn holds_ciphertext(secret: &Value) -> bool {
     values.any(|bytes| String::from_utf8_lossy(&bytes).contains("ENC[AES256_GCM,"))
 }
 
-fn at_supply(field: &FieldPath, supply: &Supply) -> Location {
+fn at_supply(field: &NodePath, supply: &Supply) -> Location {
     Location {
         path: supply.path.clone(),
         line: Some(supply.line),

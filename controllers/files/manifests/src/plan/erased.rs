@@ -11,7 +11,7 @@ use super::planner::Pass;
 use super::wanted::wanted;
 use super::{refuse, sensitive};
 use crate::folder::Document;
-use crate::yaml::{self, FieldPath};
+use crate::yaml::{self, NodePath};
 use kustomize::{Rendered, TAKEN_OUT};
 
 /// What of the metadata follows the live object.
@@ -68,7 +68,7 @@ impl Pass<'_, '_> {
             if let Some(keys) = tried.and_then(missing_in) {
                 let refusal = refuse::erased(
                     &self.kustomization_of(&made.root),
-                    &FieldPath::of_keys(&keys),
+                    &NodePath::of_keys(&keys),
                 );
                 return Ok(Some(refuse::of_object(id, refusal)));
             }
@@ -78,11 +78,11 @@ impl Pass<'_, '_> {
 }
 
 /// Returns a field that the build of an object's new document lacks.
-pub(super) fn erased_from_new(object: &Edit, built: &Rendered) -> Option<FieldPath> {
+pub(super) fn erased_from_new(object: &Edit, built: &Rendered) -> Option<NodePath> {
     let mut written = Value::Object(object.value());
     object.keep(&Value::Null, &mut written);
     let fields = compared(written);
-    first_missing(&fields, &compared(built.node.to_value())).map(|keys| FieldPath::of_keys(&keys))
+    first_missing(&fields, &compared(built.node.to_value())).map(|keys| NodePath::of_keys(&keys))
 }
 
 /// Returns a document with the identity of the one that is held and the fields that are wanted. Labels and annotations

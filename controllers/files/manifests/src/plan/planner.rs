@@ -30,7 +30,7 @@ use super::wanted::{comparable, scaled, wanted, without_namespace};
 use super::{Differences, Explanations, bootstrap, check, placeholder};
 use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
 use crate::placement::{Neighbours, NewDocuments, Placed, Unplaced};
-use crate::yaml::{self, FieldPath};
+use crate::yaml::{self, NodePath};
 use kustomize::fidelity::{divergences, has_tokens};
 use kustomize::{Cache, Render};
 use yaml::encoding;
@@ -342,7 +342,7 @@ impl<'a, 's> Pass<'a, 's> {
             return Ok(Decision::refused(refusal));
         }
         if *document.api_version != object.served().api_version() {
-            let line = open.line_of(document, &FieldPath::of_keys(&["apiVersion"]));
+            let line = open.line_of(document, &NodePath::of_keys(&["apiVersion"]));
             let refusal = refuse::other_version(id, document, line, object);
             return Ok(Decision::refused(refusal));
         }

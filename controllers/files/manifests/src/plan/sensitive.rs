@@ -7,12 +7,12 @@ use serde_json::{Map, Value};
 
 use super::defaults::Defaults;
 use super::wanted::{keep, wanted, wanted_whole};
-use crate::yaml::{self, FieldPath, Step};
+use crate::yaml::{self, NodePath, Step};
 use kustomize::fidelity::divergences;
 
 /// The location of a token that the live object lacks. It has no value, so none can leak.
 pub(super) struct Token {
-    pub(super) field: FieldPath,
+    pub(super) field: NodePath,
     pub(super) has_live_value: bool,
 }
 
@@ -98,7 +98,7 @@ pub(super) fn inherit_metadata(
 /// Returns the tokens that writing the wanted value would lose. One in the namespace does not count: a build overwrote
 /// it, or this would not be the object's document.
 pub(super) fn lost_tokens<'a>(held: &'a Value, wanted: &'a Value) -> impl Iterator<Item = Token> {
-    let namespace = FieldPath::of_keys(&["metadata", "namespace"]);
+    let namespace = NodePath::of_keys(&["metadata", "namespace"]);
     divergences(held, wanted)
         .into_iter()
         .filter(move |one| one.field != namespace)
@@ -110,7 +110,7 @@ pub(super) fn lost_tokens<'a>(held: &'a Value, wanted: &'a Value) -> impl Iterat
 
 /// Whether a build gives a field another value than is wanted, as far as that can be read. Metadata that is only
 /// missing does not count: an object that was made in the cluster lacks it until the folder is applied.
-pub(super) fn is_overridden(built: &Value, wanted: &Value, field: &FieldPath) -> bool {
+pub(super) fn is_overridden(built: &Value, wanted: &Value, field: &NodePath) -> bool {
     let [built, wanted] = [built, wanted].map(|value| {
         field
             .steps()

@@ -12,7 +12,7 @@ use super::planner::Pass;
 use super::wanted::without_namespace;
 use super::{Policy, RenderedFolder, refuse, sensitive};
 use crate::folder::AcceptedFolder;
-use crate::yaml::{self, FieldPath, Way};
+use crate::yaml::{self, NodePath, Way};
 use kustomize::fidelity::{divergences, keep_tokens};
 
 impl Pass<'_, '_> {
@@ -22,12 +22,12 @@ impl Pass<'_, '_> {
         object: &DesiredObject,
         held: &Value,
         wanted: &Value,
-    ) -> Option<FieldPath> {
+    ) -> Option<NodePath> {
         is_substituted(self.folder, self.policy, object).then(|| added_token(held, wanted))?
     }
 
     /// Refuses a write that would add a token. In a shared folder that does not stall the target.
-    pub(super) fn refuse_token(&self, id: &ResourceId, at: Location, field: &FieldPath) -> Refusal {
+    pub(super) fn refuse_token(&self, id: &ResourceId, at: Location, field: &NodePath) -> Refusal {
         let mut refusal = refuse::new_token(id, at, field);
         if self.policy.sharing.is_some() {
             refusal.code = RefusalCode::NewSubstitutionToken;
@@ -168,7 +168,7 @@ pub(super) fn is_exempt(object: &Value) -> bool {
 }
 
 /// Returns a field in which substitution would find something that it does not find in the held value.
-pub(super) fn added_token(held: &Value, wanted: &Value) -> Option<FieldPath> {
+pub(super) fn added_token(held: &Value, wanted: &Value) -> Option<NodePath> {
     if is_exempt(wanted) {
         return None;
     }
@@ -182,7 +182,7 @@ pub(super) fn added_token(held: &Value, wanted: &Value) -> Option<FieldPath> {
         .or_else(|| added_opening(held, wanted, Way::default()))
 }
 
-fn added_opening(held: &Value, wanted: &Value, way: Way<'_>) -> Option<FieldPath> {
+fn added_opening(held: &Value, wanted: &Value, way: Way<'_>) -> Option<NodePath> {
     // Flux also turns `$$` into `$`.
     let openings = |value: &Value| {
         let text = value.to_string();

@@ -11,7 +11,7 @@ use super::sections::Sections;
 use crate::folder::Document;
 use yaml::encoding;
 
-use crate::yaml::{self, FieldLines, FieldPath};
+use crate::yaml::{self, FieldLines, NodePath};
 
 /// The maximum number of cached bytes.
 const KEPT: usize = 32 << 20;
@@ -67,13 +67,13 @@ impl OpenFile {
     }
 
     /// Returns the line of a field of a document, or of the nearest thing above it that is written.
-    pub(crate) fn line_of(&self, document: &Document, field: &FieldPath) -> Option<u32> {
+    pub(crate) fn line_of(&self, document: &Document, field: &NodePath) -> Option<u32> {
         let field = document.position().path_to(field.steps());
         self.places()?.line_of(document.index, &field)
     }
 
     /// Returns the first field of a document that begins in a line.
-    pub(crate) fn field_in(&self, document: &Document, line: u32) -> Option<FieldPath> {
+    pub(crate) fn field_in(&self, document: &Document, line: u32) -> Option<NodePath> {
         self.places()?.field_in(document.index, line)
     }
 

@@ -5,7 +5,7 @@ use std::fmt;
 use model::RepoPath;
 use serde_json::Value;
 
-use crate::yaml::{self, FieldPath, Way};
+use crate::yaml::{self, NodePath, Way};
 use kustomize::fidelity::Divergence;
 
 /// One field that a refusal is about.
@@ -36,7 +36,7 @@ pub enum ShownValue {
 
 /// A field and both its values.
 pub(super) struct Gap<'a> {
-    pub(super) field: FieldPath,
+    pub(super) field: NodePath,
     pub(super) held: Option<&'a Value>,
     pub(super) live: Option<&'a Value>,
 }
@@ -83,7 +83,7 @@ pub(super) fn gaps<'a>(held: &'a Value, live: &'a Value) -> Vec<Gap<'a>> {
 }
 
 /// Returns the first field in which two values differ.
-pub(crate) fn first_gap(held: &Value, live: &Value) -> Option<FieldPath> {
+pub(crate) fn first_gap(held: &Value, live: &Value) -> Option<NodePath> {
     gaps(held, live).into_iter().next().map(|gap| gap.field)
 }
 

@@ -31,7 +31,7 @@ use super::texts::{OpenFile, Texts};
 use super::wanted::comparable;
 use crate::folder::{AcceptedFolder, Document, Folder};
 use crate::text_check::passwords;
-use crate::yaml::FieldPath;
+use crate::yaml::NodePath;
 pub(super) use difference::first_gap;
 pub use difference::{Difference, ShownValue};
 use difference::{Gap, gaps};
@@ -290,7 +290,7 @@ fn differences(case: &Case<'_>) -> Vec<Difference> {
     }
     let version = other_version(case).map(|read| {
         told(Gap {
-            field: FieldPath::of_keys(&["apiVersion"]),
+            field: NodePath::of_keys(&["apiVersion"]),
             held: held.get("apiVersion"),
             live: Some(&Value::String(read)),
         })

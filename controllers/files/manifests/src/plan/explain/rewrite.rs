@@ -5,7 +5,7 @@ use std::iter::once_with;
 use serde_json::Value;
 
 use super::{Case, other_version};
-use crate::yaml::{self, FieldPath, RepairKind, Step};
+use crate::yaml::{self, NodePath, RepairKind, Step};
 use kustomize::fidelity::divergences;
 
 /// A proposed file content, with a description of the change.
@@ -81,8 +81,8 @@ impl Rewrite<'_> {
     }
 
     /// Formats the lines in which fields begin.
-    fn lines(&self, fields: &[&FieldPath]) -> String {
-        let line = |field: &&FieldPath| self.case.open.line_of(self.case.document?, field);
+    fn lines(&self, fields: &[&NodePath]) -> String {
+        let line = |field: &&NodePath| self.case.open.line_of(self.case.document?, field);
         let mut lines: Vec<u32> = fields.iter().filter_map(line).collect();
         lines.sort_unstable();
         lines.dedup();

@@ -6,7 +6,7 @@ use model::{
     Actor, FolderPath, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RepoPath,
     ResourceId,
 };
-use yaml::FieldPath;
+use yaml::NodePath;
 
 use super::of_object;
 
@@ -112,7 +112,7 @@ pub(crate) fn not_verified(kustomization: &RepoPath, problem: String) -> Refusal
 }
 
 /// A patch takes away a field that an object has.
-pub(crate) fn erased(kustomization: &RepoPath, field: &FieldPath) -> Refusal {
+pub(crate) fn erased(kustomization: &RepoPath, field: &NodePath) -> Refusal {
     let mut refusal = of_build(
         IssueKind::KustomizeRenderRefused,
         kustomization,

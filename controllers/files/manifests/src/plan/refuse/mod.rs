@@ -11,7 +11,7 @@ use model::{
 };
 
 use crate::folder::{AcceptedFolder, Document, Shadow, most};
-use crate::yaml::{EditError, FieldPath};
+use crate::yaml::{EditError, NodePath};
 pub(crate) use builds::*;
 use kustomize::fidelity::Divergence;
 pub(crate) use omitted::*;
@@ -68,7 +68,7 @@ pub(crate) fn not_encrypted(
 pub(crate) fn not_editable(
     id: &ResourceId,
     document: &Document,
-    (line, field): (u32, Option<FieldPath>),
+    (line, field): (u32, Option<NodePath>),
     problem: &str,
 ) -> Refusal {
     Refusal {
@@ -107,7 +107,7 @@ pub(crate) fn token_at(id: &ResourceId, at: Location, divergence: &Divergence<'_
 pub(crate) fn token_in(
     id: &ResourceId,
     at: Location,
-    field: &FieldPath,
+    field: &NodePath,
     has_live_value: bool,
 ) -> Refusal {
     let (live, action) = if has_live_value {
@@ -126,7 +126,7 @@ pub(crate) fn token_in(
 }
 
 /// A write would add a token, which the applier would replace.
-pub(crate) fn new_token(id: &ResourceId, at: Location, field: &FieldPath) -> Refusal {
+pub(crate) fn new_token(id: &ResourceId, at: Location, field: &NodePath) -> Refusal {
     let at = Location {
         field: Some(field.to_string()),
         ..at
