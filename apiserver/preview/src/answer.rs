@@ -8,7 +8,7 @@ use manifests::placement::TypeKey;
 use manifests::plan::{ObjectDecision, Omission, PlacementSource, RetainedReason};
 use manifests::{Decision, FileContent, FileEdit, Intent, Outcome};
 use model::{LeftOut, ReadError, Refusal, RefusalScope, RepoPath};
-use views::planner::{Action, FileAction, Planned};
+use views::plan_source::{Action, FileAction, Planned};
 use writer::cycle::explain;
 
 use crate::input::Input;

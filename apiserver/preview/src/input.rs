@@ -14,7 +14,7 @@ use model::{
 use serde_json::{Map, Value};
 use status_store::{ApiHealth, RuleResolution, TargetStreams};
 use supervisor::RunningTarget;
-use views::planner::{PlanError, PlanRequest};
+use views::plan_source::{PlanError, PlanRequest};
 
 use crate::sharing::{sanitize, with_owners};
 use crate::unavailable;

@@ -19,7 +19,7 @@ use model::{Collection, ResourceId, ServedType, TargetKey, TypeId};
 use status_store::Explanations;
 use supervisor::{Mirrors, RunningTarget};
 use views::PlanSource;
-use views::planner::{Plan, PlanError, PlanRequest};
+use views::plan_source::{Plan, PlanError, PlanRequest};
 
 /// How many parsed folders are kept, so that several requests in a row parse a folder once.
 const KEPT_FOLDERS: usize = 2;

@@ -11,7 +11,7 @@ use model::{ApplierOwner, DesiredObject, FileTree, Namespace, ServedType};
 use planning::{Live, Planner};
 use rand::Rng as _;
 use supervisor::RunningTarget;
-use views::planner::{Plan, PlanError};
+use views::plan_source::{Plan, PlanError};
 use writer::cycle::{Charts, Past, Unreadable, policy_of};
 
 use crate::input::Input;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use serde_json::Value;
 use status_store::Explanation;
 
-use crate::planner::{Action, FileAction, Planned};
+use crate::plan_source::{Action, FileAction, Planned};
 
 /// Whether a body is for readers who may see the content of objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

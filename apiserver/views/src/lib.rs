@@ -2,7 +2,7 @@
 //!
 //! A view stores nothing and reaches no actor, so a reader can neither block nor change anything.
 //! [`branch_status`], [`git_change`], [`git_override`] and [`refusal_explanation`] are projected from the status store by the [`Projector`].
-//! [`placement_preview`] and [`placement_review`] are computed on request by a [`Planner`], within the
+//! [`placement_preview`] and [`placement_review`] are computed on request by a [`PlanSource`], within the
 //! limits of `queue`; `listings` keeps a result between the pages of a list. `names` and `fields` hold
 //! what the kinds share, and `access` says who may see the content of objects.
 
@@ -17,7 +17,7 @@ mod listings;
 mod names;
 pub mod placement_preview;
 pub mod placement_review;
-pub mod planner;
+pub mod plan_source;
 mod projector;
 mod queue;
 pub mod refusal_explanation;
@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use aggregation::ApiGroup;
 
-pub use planner::PlanSource;
+pub use plan_source::PlanSource;
 pub use projector::{Projector, Views};
 
 /// The API group of the views.

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use model::{CommitId, TargetKey};
 
 use crate::names;
-use crate::planner::{Plan, Planned};
+use crate::plan_source::{Plan, Planned};
 
 /// How long a listing is kept after it was last used.
 const KEPT_FOR: Duration = Duration::from_secs(60);

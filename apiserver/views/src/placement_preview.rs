@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::fields::{Content, ObjectRef, PlacementStatus, Subject, column, subject_name, text_at};
 use crate::listings::Listing;
-use crate::planner::{PlanError, PlanRequest, Planned};
+use crate::plan_source::{PlanError, PlanRequest, Planned};
 use crate::queue::failure;
 use crate::{Views, access, names};
 

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::fields::{Content, PlacementStatus};
-use crate::planner::{Action, PlanError, PlanRequest, Planned};
+use crate::plan_source::{Action, PlanError, PlanRequest, Planned};
 use crate::queue::{Slot, failure};
 use crate::{GROUP, Views, access, names};
 

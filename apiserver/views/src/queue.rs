@@ -7,7 +7,7 @@ use aggregation::status::Status;
 use model::TargetKey;
 use tokio::sync::Semaphore;
 
-use crate::planner::{Plan, PlanError, PlanRequest, PlanSource};
+use crate::plan_source::{Plan, PlanError, PlanRequest, PlanSource};
 
 /// How many plans are computed at the same time.
 const RUNNING: usize = 2;

@@ -21,7 +21,7 @@ use status_store::{
 use tokio_util::sync::CancellationToken;
 
 use crate::placement_preview::PlacementPreviews;
-use crate::planner::{Action, Plan, PlanError, PlanRequest, Planned};
+use crate::plan_source::{Action, Plan, PlanError, PlanRequest, Planned};
 use crate::queue::Queue;
 use crate::{PlanSource, Projector, Views};
 

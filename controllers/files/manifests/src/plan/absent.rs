@@ -8,7 +8,7 @@ use model::{Edit, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::built::{Changes, key};
 use super::outcome::{Decision, FileContent};
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use super::settle::normalizer;
 use super::structure::Written;

@@ -9,7 +9,7 @@ use model::{ApplierOwner, FolderPath, Refusal, RepoPath, ResourceId};
 
 use super::built::Changes;
 use super::outcome::FileContent;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 
 impl Pass<'_, '_> {

@@ -4,7 +4,7 @@ use model::{Edit, FieldPath, Filler};
 
 use super::omission::Omission;
 use super::outcome::Decision;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 
 impl Pass<'_, '_> {

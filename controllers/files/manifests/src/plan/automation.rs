@@ -12,7 +12,7 @@ use model::version::Version;
 use model::{FolderPath, ReadError, Refusal, ResourceId};
 
 use super::built::Changes;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 
 impl Pass<'_, '_> {

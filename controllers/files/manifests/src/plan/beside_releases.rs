@@ -6,7 +6,7 @@ use model::{ApplierOwner, ReadError, ResourceId};
 use serde_json::Value;
 
 use super::choose_application::{Candidate, Home};
-use super::planner::Pass;
+use super::pass::Pass;
 use super::{Affinity, Policy};
 use crate::folder::Join;
 

@@ -11,7 +11,7 @@ use model::{Edit, FolderPath, IssueKind, Location, ReadError, Refusal, RepoPath,
 use serde_json::Value;
 
 use super::outcome::Decision;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use super::scope::{OtherReaders, scope};
 use super::settle::normalizer;

@@ -10,7 +10,7 @@ use super::Affinity;
 use super::affinity::is_workload;
 use super::beside_releases::Choice;
 use super::choose_build::choose_build;
-use super::planner::Pass;
+use super::pass::Pass;
 use crate::folder::{Document, Join};
 
 /// Where an application takes new documents.

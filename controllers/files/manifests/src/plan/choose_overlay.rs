@@ -6,7 +6,7 @@ use model::{FolderPath, ResourceId};
 use serde_json::Value;
 
 use super::Affinity;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::subtree::Subtree;
 
 impl<'a> Pass<'a, '_> {

@@ -12,7 +12,7 @@ use model::{
 use serde_json::Value;
 use sops::{EncryptedBytes, EncryptedDocument, Identities, Recipient};
 
-use super::planner::Pass;
+use super::pass::Pass;
 use super::{ListLive, Omission, Outcome, Policy};
 
 /// Returns the policy with the public keys of the appliers that would read an outcome's new encrypted documents.

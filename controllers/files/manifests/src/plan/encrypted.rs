@@ -13,7 +13,7 @@ use super::edits::Addition;
 use super::encrypt::{self, Encrypted, Held};
 use super::omission::Omission;
 use super::outcome::{Decision, EncryptReason, EncryptedObject, FileContent, FileEdit};
-use super::planner::{Pass, is_refused};
+use super::pass::{Pass, is_refused};
 use super::refuse;
 use super::sensitive::{self, Token};
 use super::substitution::is_substituted;

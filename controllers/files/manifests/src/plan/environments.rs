@@ -3,7 +3,7 @@
 use model::{Edit, ResourceId};
 
 use super::outcome::Decision;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use crate::yaml;
 

@@ -7,7 +7,7 @@ use model::{Edit, ReadError, Refusal, ResourceId};
 use serde_json::Value;
 
 use super::built::Changes;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::wanted::wanted;
 use super::{refuse, sensitive};
 use crate::folder::Document;

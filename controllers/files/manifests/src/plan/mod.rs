@@ -5,7 +5,7 @@
 //! `sops`.
 //!
 //! Reading order: [`Intent`] and [`Policy`] are the input, [`Outcome`] the output. `desired_changes` reduces intents to
-//! one change per object, and `generations` matches hashed names. `planner` turns the changes into work on files, using
+//! one change per object, and `generations` matches hashed names. `pass` turns the changes into work on files, using
 //! `encrypted`, `annotations` and `erased` (sensitive objects), `place`, `choose_application`, `beside_releases`, `choose_build`,
 //! `choose_overlay` and `broken_neighbours` (new documents),
 //! `built` (built objects), `absent` (those
@@ -59,9 +59,9 @@ mod outside_builds;
 mod overridden;
 mod overridden_new;
 mod parts;
+mod pass;
 mod place;
 mod placeholder;
-mod planner;
 mod policy;
 mod prune;
 mod refuse;
@@ -95,7 +95,7 @@ use crate::folder::{Folder, Joining};
 use desired_changes::DesiredChanges;
 use explain::PlanContext;
 use new_objects::NewObjects;
-use planner::Pass;
+use pass::Pass;
 
 pub use affinity::Affinity;
 pub use decryption::with_applier_keys;

@@ -7,7 +7,7 @@ use model::{ApplierOwner, DesiredObject, FolderPath, RefusalCode, RepoPath};
 use serde::Serialize;
 
 use super::outcome::Decision;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::subtree::Subtree;
 use kustomize::OpaqueInput;
 use kustomize::fidelity::matches_template;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use model::{FolderPath, ReadError, Refusal, RepoPath};
 
 use super::built::Changes;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use kustomize::overlay::Overlay;
 use kustomize::{BuildError, Graph, Render, build_with, readers_of};

@@ -13,7 +13,7 @@ use super::choose_application::Home;
 use super::choose_build::choose_build;
 use super::edits::Addition;
 use super::outcome::{Decision, PlacementSource};
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use super::wanted::without_defaults;
 use crate::folder::{is_kustomization, renamed};

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::applied::{edited_fields, is_edit};
 use super::deployed::{comparable, differ};
 use super::outcome::Decision;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use super::scope::{OtherReaders, scope};
 use super::substitution::applier_substitutes;

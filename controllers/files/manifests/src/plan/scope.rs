@@ -8,7 +8,7 @@ use kustomize::change::Scope;
 use kustomize::{PatchMode, Render};
 use model::{FolderPath, RepoPath};
 
-use super::planner::Pass;
+use super::pass::Pass;
 use super::policy::Policy;
 
 /// What an attempt does with a value from a file that another deployment reads.

@@ -16,7 +16,7 @@ use super::compare::{Expected, Problem, compare};
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::FileWork;
 use super::outcome::{Decision, FileContent};
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use kustomize::Render;
 use kustomize::overlay::Overlay;

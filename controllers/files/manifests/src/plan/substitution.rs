@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::applied::is_edit;
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::outcome::Decision;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::wanted::without_namespace;
 use super::{Policy, RenderedFolder, refuse, sensitive};
 use crate::folder::AcceptedFolder;

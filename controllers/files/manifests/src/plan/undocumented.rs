@@ -8,7 +8,7 @@ use model::{Edit, FolderPath, RepoPath, ResourceId};
 use super::applied::{edited_fields, is_edit};
 use super::omission::Omission;
 use super::outcome::Decision;
-use super::planner::Pass;
+use super::pass::Pass;
 use super::refuse;
 use crate::placement::Neighbours;
 
