@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use manifests::Folder;
 use model::{Collection, ResourceId, ServedType, TargetKey, TypeId};
 use status_store::Explanations;
-use supervisor::{Mirrors, RunningTarget};
+use supervisor::{RunningTarget, RunningTargets};
 use views::PlanSource;
 use views::plan_source::{Plan, PlanError, PlanRequest};
 
@@ -28,14 +28,14 @@ const KEPT_FOR: Duration = Duration::from_secs(60);
 
 /// Plans previews and reviews for the supervisor's targets.
 pub struct Previewer {
-    mirrors: Mirrors,
+    mirrors: RunningTargets,
     /// The most recently used first.
     folders: Mutex<Vec<(TargetKey, Folder, Instant)>>,
 }
 
 impl Previewer {
     /// Returns a planner for these targets.
-    pub fn new(mirrors: Mirrors) -> Self {
+    pub fn new(mirrors: RunningTargets) -> Self {
         Self {
             mirrors,
             folders: Mutex::default(),

@@ -12,10 +12,10 @@
 mod catalogs;
 mod event_loop;
 mod keyring;
-mod mirrors;
 pub mod order;
 mod placement;
 mod restarts;
+mod running_targets;
 mod sink;
 mod stores;
 mod term;
@@ -23,9 +23,9 @@ mod workers;
 
 pub use event_loop::{Settings, Supervisor};
 pub use helm_service::{ChartLogin, ChartPrefix, HelmSettings, clean_up as stop_helm};
-pub use mirrors::{Mirrors, RunningTarget};
 pub use order::{
     BranchOrder, BranchSigning, BranchWriter, MirrorOrder, RemoteFactory, SigningSource,
     SourceOrder, SupervisorGone, SupervisorHandle, TargetEncryption,
 };
+pub use running_targets::{RunningTarget, RunningTargets};
 pub use stores::discard_journals;

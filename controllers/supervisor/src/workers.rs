@@ -15,9 +15,9 @@ use writer::{BranchActor, BranchHandle, HostLimiter, Proposal};
 use crate::catalogs::CatalogsByTarget;
 use crate::event_loop::Settings;
 use crate::keyring::Keys;
-use crate::mirrors::Mirrors;
 use crate::order::{BranchOrder, SourceOrder};
 use crate::placement::Incarnation;
+use crate::running_targets::RunningTargets;
 use crate::sink::BranchSink;
 use crate::stores;
 use crate::term::{Term, TermError};
@@ -38,7 +38,7 @@ pub(crate) struct Lookups {
     pub(crate) external_journals: Option<ExternalJournals>,
     /// The copy of the journals in the data directory.
     pub(crate) backup: Option<Backup>,
-    pub(crate) mirrors: Mirrors,
+    pub(crate) mirrors: RunningTargets,
     pub(crate) host_limiter: Arc<HostLimiter>,
     term: Arc<OnceLock<Term>>,
 }
@@ -74,7 +74,7 @@ impl Default for Lookups {
             fence: None,
             external_journals: None,
             backup: None,
-            mirrors: Mirrors::default(),
+            mirrors: RunningTargets::default(),
             host_limiter: Arc::new(HostLimiter::new(
                 MAX_SESSIONS_PER_HOST,
                 writer::host_limiter::LONGEST,

@@ -4,7 +4,7 @@
 //! refused. New text uses one canonical style.
 //!
 //! - Files: [`encoding`] (UTF-16, invalid UTF-8, JSON) and [`position`] (documents and the items of a `List`).
-//! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tag`, `tree`, `extent`, `compose`, `field_path`.
+//! - Reading: `simple` (fast path), `event` (full parser), `scalar`, `tag`, `tree`, `extent`, `compose`, `node_path`.
 //! - Editing: `diff` with `sequence`, `replace`, `align` and `flow` computes replacements; `splice` applies them;
 //!   [`mod@edit`] verifies them. `framing`, `chomping` and `repair` handle whole documents.
 //! - Formatting: `layout`, `quote`, `notation`, `order`, `folded`, `emit`.
@@ -18,11 +18,11 @@ mod emit;
 pub mod encoding;
 mod event;
 mod extent;
-mod field_path;
 mod flow;
 mod folded;
 mod framing;
 mod layout;
+mod node_path;
 mod notation;
 mod order;
 pub mod position;
@@ -43,9 +43,9 @@ pub use edit::{EditError, edit};
 pub use emit::canonical;
 pub use event::Style;
 pub use event::SyntaxError;
-pub use field_path::{BorrowedStep, FieldLines, NodePath, Step, Way};
 pub use framing::only_header;
 pub use framing::{append, remove};
+pub use node_path::{BorrowedStep, FieldLines, NodePath, Step, Way};
 pub use repair::{RepairKind, repairs};
 pub use scalar::{Meaning, leading_dot, number};
 pub use tree::{Document, Entry, Kind, Node};
@@ -135,8 +135,8 @@ fn parse_as<T>(
 }
 
 fn offset_of(document: &tree::Document, keys: &[&str]) -> usize {
-    let steps = keys.iter().copied().map(field_path::BorrowedStep::Key);
-    field_path::offset_of(&document.root, steps).unwrap_or_else(|| document.first_byte())
+    let steps = keys.iter().copied().map(node_path::BorrowedStep::Key);
+    node_path::offset_of(&document.root, steps).unwrap_or_else(|| document.first_byte())
 }
 
 /// Parsed documents with byte positions.

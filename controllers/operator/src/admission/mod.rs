@@ -16,7 +16,7 @@ use attribution::AdmissionSource;
 use attribution::admission::Write;
 use model::capture::Origin;
 use model::{Author, Namespace, ServedType};
-use supervisor::{Mirrors, RunningTarget};
+use supervisor::{RunningTarget, RunningTargets};
 
 pub(crate) use self::unwatched::UnwatchedSink;
 pub(crate) use self::updates::UpdateSink;
@@ -24,7 +24,7 @@ pub(crate) use self::updates::UpdateSink;
 /// Takes the reviews of the validating webhook.
 pub(crate) struct Reviewer {
     pub(crate) source: AdmissionSource,
-    pub(crate) mirrors: Mirrors,
+    pub(crate) mirrors: RunningTargets,
     pub(crate) keep_live: KeepLive,
     pub(crate) rollbacks: applier::Rollbacks,
     pub(crate) own_namespace: Namespace,

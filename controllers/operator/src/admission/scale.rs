@@ -5,7 +5,7 @@ use std::time::Duration;
 use aggregation::server::Answer;
 use attribution::admission::Write;
 use model::{Namespace, ObjectName, ResourceId};
-use supervisor::{Mirrors, RunningTarget};
+use supervisor::{RunningTarget, RunningTargets};
 
 use super::{is_by_editor, served_type};
 
@@ -14,9 +14,9 @@ const READ_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// Answers with the warning that an update of the whole object would get, or else with `fallback`.
 pub(super) fn answer(
-    mirrors: &Mirrors,
+    mirrors: &RunningTargets,
     scale: Write,
-    warning: fn(&Mirrors, &Write) -> Option<String>,
+    warning: fn(&RunningTargets, &Write) -> Option<String>,
     fallback: Option<String>,
 ) -> Answer {
     // An autoscaler's write causes no read, and neither does any beside a mirror.

@@ -9,7 +9,7 @@ use attribution::AdmissionSource;
 use attribution::admission::Write;
 use model::capture::FolderKind;
 use model::{Capture, DesiredObject, LiveObject};
-use supervisor::{Mirrors, RunningTarget};
+use supervisor::{RunningTarget, RunningTargets};
 
 use super::warning::{WILL_BE_RESTORED, is_deployed};
 use super::{is_by_editor, scale, served_type, watched_as};
@@ -17,7 +17,7 @@ use super::{is_by_editor, scale, served_type, watched_as};
 /// Takes the reviews of the entries that only warn.
 pub(crate) struct UnwatchedSink {
     pub(crate) source: AdmissionSource,
-    pub(crate) mirrors: Mirrors,
+    pub(crate) mirrors: RunningTargets,
 }
 
 impl ReviewSink for UnwatchedSink {
@@ -45,7 +45,7 @@ impl ReviewSink for UnwatchedSink {
     }
 }
 
-fn warning(mirrors: &Mirrors, write: &Write) -> Option<String> {
+fn warning(mirrors: &RunningTargets, write: &Write) -> Option<String> {
     let all = mirrors.now();
     let mut targets = all.values().map(Arc::as_ref);
     let local = targets.find(|mirror| mirror.local_edits().is_some())?;

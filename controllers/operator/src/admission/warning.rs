@@ -7,7 +7,7 @@ use manifests::text_check::passwords;
 use model::capture::{FolderKind, HelmValues, NoDocumentReason};
 use model::{ApplierOwner, ApplierRole, Capture, DesiredObject, LiveObject, ResourceId};
 use serde_json::Value;
-use supervisor::{Mirrors, RunningTarget};
+use supervisor::{RunningTarget, RunningTargets};
 
 use super::{is_by_editor, watched_as};
 
@@ -20,7 +20,7 @@ const ONLY_AN_ORDER: &str = "GitOps Reverser: this changes only the order of a l
 const HELM_IS_OVERRULED: &str = "GitOps Reverser will not commit what Helm changes here, and Flux will upgrade the release again; change or revert it in Git";
 
 /// Returns a warning for a person who runs Helm on the release of a HelmRelease.
-pub(super) fn for_helm(mirrors: &Mirrors, write: &Write) -> Option<String> {
+pub(super) fn for_helm(mirrors: &RunningTargets, write: &Write) -> Option<String> {
     let labels = &write.old_object.as_ref()?.get("metadata")?["labels"];
     let is_persons = write.manager == "helm" && !write.user.username.starts_with("system:");
     if !is_persons || !labels["helm.toolkit.fluxcd.io/name"].is_string() {
@@ -53,7 +53,7 @@ fn only_reorders(old: &DesiredObject, new: &DesiredObject) -> bool {
 
 /// Returns a warning if the object is paused or gets a credential, or if a target with `capture: Edits` watches it and no target takes it
 /// or writes its deletion.
-pub(super) fn warning(mirrors: &Mirrors, write: &Write) -> Option<String> {
+pub(super) fn warning(mirrors: &RunningTargets, write: &Write) -> Option<String> {
     let written = write.object.as_ref().or(write.old_object.as_ref());
     let has_label = model::pause::has_label(written.filter(|_| write.sub_resource.is_empty())?);
     let all = mirrors.now();

@@ -8,7 +8,7 @@ use applier::keep_live::KeepLive;
 use attribution::AdmissionSource;
 use model::Namespace;
 use reconcilers::Reconcilers;
-use supervisor::Mirrors;
+use supervisor::RunningTargets;
 
 use crate::admission::{Reviewer, UnwatchedSink, UpdateSink};
 use crate::settings::Settings;
@@ -32,7 +32,7 @@ pub(super) fn source(settings: &Settings) -> Option<AdmissionSource> {
 pub(super) fn serve(
     server: ApiServer,
     source: Option<AdmissionSource>,
-    mirrors: Mirrors,
+    mirrors: RunningTargets,
     keep_live: KeepLive,
     rollbacks: applier::Rollbacks,
     own_namespace: Namespace,
@@ -62,7 +62,7 @@ pub(super) fn keeper(
     settings: &Settings,
     client: kube::Client,
     reconcilers: &Reconcilers,
-    mirrors: &Mirrors,
+    mirrors: &RunningTargets,
 ) -> Option<WebhookKeeper> {
     let keep_live = reconcilers.keep_live().clone();
     Some(WebhookKeeper {

@@ -58,7 +58,7 @@ impl Control {
         directory: DirectoryWriter,
         leadership: Option<Leadership>,
         receiver: Option<Bound>,
-        mirrors: &supervisor::Mirrors,
+        mirrors: &supervisor::RunningTargets,
         metrics: &mut Metrics,
     ) -> anyhow::Result<Self> {
         let fence = leadership.as_ref().map(Leadership::fence);

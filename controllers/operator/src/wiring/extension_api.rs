@@ -65,7 +65,7 @@ pub(super) struct Listener {
 /// The state behind the views.
 pub(super) struct Backend {
     pub(super) directory: DirectoryReader,
-    pub(super) mirrors: supervisor::Mirrors,
+    pub(super) mirrors: supervisor::RunningTargets,
     pub(super) leadership: Option<Leadership>,
     pub(super) admission: Option<attribution::AdmissionSource>,
     pub(super) keep_live: applier::keep_live::KeepLive,

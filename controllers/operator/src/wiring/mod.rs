@@ -60,7 +60,7 @@ pub async fn run(mut settings: Settings, shutdown: CancellationToken) -> anyhow:
     };
     let election = Election::start(&settings, client.clone(), addresses, metrics.leader.clone());
     let leadership = election.leadership.clone();
-    let mirrors = supervisor::Mirrors::default();
+    let mirrors = supervisor::RunningTargets::default();
     let control = Control::start(
         &settings,
         directory,

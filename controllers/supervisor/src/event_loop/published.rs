@@ -7,11 +7,11 @@ use status_store::{BranchEntry, Directory, SourceEntry};
 
 use super::Supervisor;
 use crate::catalogs::Cluster;
-use crate::mirrors::{Mirrors, RunningTarget};
+use crate::running_targets::{RunningTarget, RunningTargets};
 
 impl Supervisor {
     /// Keeps `mirrors` up to date once the supervisor runs.
-    pub fn publish_mirrors_to(&mut self, mirrors: Mirrors) {
+    pub fn publish_mirrors_to(&mut self, mirrors: RunningTargets) {
         self.lookups.mirrors = mirrors;
     }
 

@@ -15,7 +15,7 @@ use writer::cycle::{Catalogs, Inspection};
 
 /// The targets whose branch writer and source both run. Cloning is cheap, and clones share their content.
 #[derive(Clone, Default)]
-pub struct Mirrors {
+pub struct RunningTargets {
     running: Arc<ArcSwap<BTreeMap<TargetKey, Arc<RunningTarget>>>>,
     existing: watch::Sender<BTreeSet<TargetKey>>,
     edit_scopes: watch::Sender<BTreeSet<Scope>>,
@@ -56,7 +56,7 @@ impl RunningTarget {
     }
 }
 
-impl Mirrors {
+impl RunningTargets {
     /// Returns the targets as they are now.
     pub fn now(&self) -> Arc<BTreeMap<TargetKey, Arc<RunningTarget>>> {
         self.running.load_full()

@@ -29,7 +29,7 @@ pub struct FieldLines {
     starts: Vec<usize>,
 }
 
-/// A borrowed path built during a traversal. It allocates only when converted to a [`FieldPath`].
+/// A borrowed path built during a traversal. It allocates only when converted to a [`NodePath`].
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Way<'a> {
     last: Option<(&'a Way<'a>, BorrowedStep<'a>)>,
