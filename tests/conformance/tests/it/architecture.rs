@@ -284,7 +284,7 @@ fn pure_crates_use_no_io_of_the_standard_library() {
 
 #[test]
 fn the_generic_api_server_has_no_product_specific_terms() {
-    let folders = ["apiserver/aggregation/src", "apiserver/serving/src"];
+    let folders = ["apiserver/aggregation/src", "controllers/serving/src"];
     for (path, text) in folders.into_iter().flat_map(sources) {
         let text = text.to_lowercase();
         for word in DOMAIN_WORDS {
