@@ -317,7 +317,7 @@ fn add(
         let (id, path) = (addition.object.id(), path.clone());
         let mut document = yaml::canonical(&addition.value());
         if addition.lacks_added_metadata {
-            document = super::added_metadata::marked(&document);
+            document = super::builds::added_metadata::marked(&document);
         }
         if let Some(mark) = &addition.removal_mark {
             document = mark.add_to(document);

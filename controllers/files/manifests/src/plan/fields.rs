@@ -6,7 +6,7 @@ use model::{
 };
 use serde_json::Value;
 
-use super::deployed::DeployedBuilds;
+use super::appliers::deployed::DeployedBuilds;
 use super::texts::Texts;
 use super::unwritten::{finalizers, lacks_finalizers};
 use super::wanted::{wanted_whole, without_namespace};
@@ -86,7 +86,12 @@ impl<'a> RenderedFolder<'a> {
     /// Gives `value` the labels and annotations that the build adds, if the object has never been applied.
     pub fn keep_unapplied(&self, live: &DesiredObject, value: &mut Value) {
         if let Some(built) = self.built(live.id()) {
-            super::added_metadata::keep_unapplied(built, &live.clone().into(), || true, value);
+            super::builds::added_metadata::keep_unapplied(
+                built,
+                &live.clone().into(),
+                || true,
+                value,
+            );
         }
     }
 
@@ -406,7 +411,7 @@ mod tests {
     use serde_json::json;
 
     use crate::plan::Defaults;
-    use crate::plan::sensitive::wanted_open;
+    use crate::plan::encryption::sensitive::wanted_open;
 
     #[test]
     fn a_changed_key_of_a_secret_is_written_to_string_data_alone() {

@@ -5,87 +5,50 @@
 //! `sops`.
 //!
 //! Reading order: [`Intent`] and [`Policy`] are the input, [`Outcome`] the output. `desired_changes` reduces intents to
-//! one change per object, and `generations` matches hashed names. `pass` turns the changes into work on files, using
-//! `encrypted`, `annotations` and `erased` (sensitive objects), `place`, `choose_application`, `beside_releases`, `choose_build`,
-//! `choose_overlay` and `broken_neighbours` (new documents),
-//! `built` (built objects), `absent` (those
-//! without a document), `remote` (those of remote inputs), `substitution` (tokens) and `omission` (objects that are left out). `wanted` computes a
-//! document's desired content (with `added_metadata`, `settle`, `defaults`, `dependent` and `equivalent`), `edits` produces the text and
-//! `check` verifies it. `structure` updates kustomizations and rebuilds, with `compare` and `outside_builds`.
-//! `access` and `scope` keep edits out of the files that other deployments read. `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another
-//! API version resolves. In a shared folder, `applied` and `supplied` keep out the objects and fields that the applier
-//! takes from elsewhere, `deployed`, `overridden` and `overridden_new` show what it makes of the files,
-//! and `placeholder` keeps its directories in place. `unwritten` records what differs.
-//! `environments` handles objects of several builds, `undocumented` new objects in a folder that people own, and `lines`
-//! merges multi-line texts. `restore` decides whether a removed document may return, and `prune` what the prune mode keeps.
+//! one change per object. `pass` turns the changes into work on files, using `place` (new documents), `builds` (built
+//! objects), `encryption` (sensitive objects), `appliers` (shared folders) and `omission` (objects that are left out).
+//!
+//! `wanted` computes a document's desired content (with `settle`, `defaults`, `dependent`, `equivalent` and `lines`),
+//! `edits` produces the text and `check` verifies it. `restore` decides whether a removed document may return, and
+//! `prune` what the prune mode keeps.
+//!
+//! `refuse` constructs refusals, `explain` adds details, and `versions` finds those that reading another API version
+//! resolves. `unwritten` records what differs.
 
-mod absent;
-mod access;
-mod added_metadata;
-mod affinity;
-mod annotations;
-mod applied;
-mod automation;
-mod beside_releases;
-mod bootstrap;
-mod broken_neighbours;
-mod built;
+mod appliers;
+mod builds;
 mod check;
-mod choose_application;
-mod choose_build;
-mod choose_overlay;
-mod compare;
-mod decryption;
 pub mod defaults;
 mod dependent;
-mod deployed;
 mod desired_changes;
 mod edits;
-mod encrypt;
-mod encrypted;
-mod environments;
+mod encryption;
 mod equivalent;
-mod erased;
 mod explain;
 mod fields;
-mod generations;
 mod images;
 mod intent;
 mod lines;
-mod new_objects;
 mod omission;
 mod outcome;
-mod outside_builds;
-mod overridden;
-mod overridden_new;
 mod parts;
 mod pass;
 mod place;
-mod placeholder;
 mod policy;
 mod prune;
 mod refuse;
-mod remote;
 mod restore;
 mod scaling;
-mod scope;
 mod sections;
-mod sensitive;
 mod settle;
-mod structure;
-mod substitution;
-mod subtree;
-mod supplied;
 #[cfg(test)]
 pub(crate) mod tests;
 mod texts;
-mod undocumented;
 mod units;
 mod unseen_commits;
 mod unwritten;
 mod versions;
 mod wanted;
-mod workloads;
 
 use std::collections::BTreeSet;
 
@@ -94,18 +57,19 @@ use model::{FieldPath, FileTree, ReadError, Refusal, ResourceId};
 use crate::folder::{Folder, Joining};
 use desired_changes::DesiredChanges;
 use explain::PlanContext;
-use new_objects::NewObjects;
 use pass::Pass;
+use place::new_objects::NewObjects;
 
-pub use affinity::Affinity;
-pub use decryption::with_applier_keys;
+pub use appliers::overridden::DeployedObject;
+pub use builds::generations::{ListLive, LiveGenerations, Rename, with_live_generations};
+pub use builds::workloads::{RemovedWorkloads, removed_workloads};
 pub use defaults::Defaults;
-pub use encrypt::{Encryption, EncryptionContext};
+pub use encryption::decryption::with_applier_keys;
+pub use encryption::encrypt::{Encryption, EncryptionContext};
 pub use explain::{
     Change, Difference, Explanation, Explanations, Fix, ShownValue, Supplier, SupplierKind,
 };
 pub use fields::{Document, RenderedFolder};
-pub use generations::{ListLive, LiveGenerations, Rename, with_live_generations};
 pub use images::may_be_rewritten;
 pub use intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
 pub use lines::merge_lines;
@@ -115,7 +79,7 @@ pub use outcome::{
     FolderVerdict, Listing, ObjectDecision, Outcome, PlacementSource, Retained, RetainedReason,
     Scaled,
 };
-pub use overridden::DeployedObject;
+pub use place::affinity::Affinity;
 pub use policy::{Mode, Policy, PruneMode};
 pub use scaling::{
     accept_scaling_by, autoscaler_type, report_unknown_scaling, scales, with_manual_scaling,
@@ -125,7 +89,6 @@ pub use unseen_commits::{UnseenCommit, UnseenCommits};
 pub use unwritten::{Differences, OpaqueDigests, OpaqueValues, report_reset_accounts};
 pub use versions::in_other_versions;
 pub use wanted::{as_stored, wanted_whole, without_defaults};
-pub use workloads::{RemovedWorkloads, removed_workloads};
 
 /// Plans a batch of intents on the files of one commit. `folder` is the index of the policy's folder at an earlier
 /// commit, or [`Folder::new`]; it is updated incrementally to this commit. Outside the folder, only SOPS configurations
@@ -165,8 +128,8 @@ pub fn plan(
     let mut cache = folder.take_cache();
     let encryption = encryption_context.as_ref().map(|it| it.encryption);
     let is_planned = mode != Mode::Inspect;
-    let mut generations = generations::Resolved::default();
-    let mut supplied = supplied::SuppliedFields::default();
+    let mut generations = builds::generations::Resolved::default();
+    let mut supplied = appliers::supplied::SuppliedFields::default();
     let verdict = folder.accept();
     let mut accepted = verdict.as_ref().ok().copied();
     let mut outcome = match verdict {
@@ -181,8 +144,9 @@ pub fn plan(
         Ok(folder) => {
             if is_planned {
                 desired_changes::add_swept(&mut desired_changes, intents, folder);
-                generations = generations::resolve(&mut desired_changes, intents, folder, policy);
-                annotations::omit_listed(&mut desired_changes, folder, tree)?;
+                generations =
+                    builds::generations::resolve(&mut desired_changes, intents, folder, policy);
+                encryption::annotations::omit_listed(&mut desired_changes, folder, tree)?;
             }
             let rendered = RenderedFolder::of(folder, tree, policy);
             let (outcome, taken_out) = plan_accepted(
@@ -210,12 +174,13 @@ pub fn plan(
         cache = folder.take_cache();
         accepted = folder.accept().ok();
         if let Some(folder) = accepted {
-            outcome.renames = generations::renames(tree, folder, &outcome.edits, &mut cache)?;
+            outcome.renames =
+                builds::generations::renames(tree, folder, &outcome.edits, &mut cache)?;
         }
     }
     generations.complete(&mut outcome);
     supplied.complete(&mut outcome, mode);
-    annotations::report(&mut outcome, &desired_changes);
+    encryption::annotations::report(&mut outcome, &desired_changes);
     if let Some(folder) = accepted {
         let mut rendered = RenderedFolder::of(folder, tree, policy);
         restore::prepare_replay(&mut outcome, &mut rendered)?;
@@ -234,7 +199,7 @@ fn plan_accepted(
     intents: &[Intent],
     mut encryption: Option<EncryptionContext<'_>>,
     cache: &mut kustomize::Cache,
-) -> Result<(Outcome, supplied::SuppliedFields), ReadError> {
+) -> Result<(Outcome, appliers::supplied::SuppliedFields), ReadError> {
     let (folder, tree, policy) = (rendered.folder, rendered.texts.tree, rendered.policy);
     let (mut new_objects, mut patched_counts) = (NewObjects::default(), BTreeSet::new());
     let mut plan = |changes: &DesiredChanges,
@@ -251,13 +216,13 @@ fn plan_accepted(
     };
     if policy.sharing.is_none() && folder.appliers().is_empty() {
         let outcome = plan(changes, &mut new_objects, &patched_counts, cache)?;
-        return Ok((outcome, supplied::SuppliedFields::default()));
+        return Ok((outcome, appliers::supplied::SuppliedFields::default()));
     }
 
-    let (all, mut overridden) = (changes.clone(), overridden::Overridden::new());
+    let (all, mut overridden) = (changes.clone(), appliers::overridden::Overridden::new());
     let mut parts = parts::RefusedParts::default();
     loop {
-        let supplied = supplied::take_out(changes, &mut rendered, &overridden)?;
+        let supplied = appliers::supplied::take_out(changes, &mut rendered, &overridden)?;
         parts.take_out(changes);
         let mut outcome = plan(changes, &mut new_objects, &patched_counts, cache)?;
 

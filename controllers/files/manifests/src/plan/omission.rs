@@ -6,9 +6,9 @@ use model::capture::NoDocumentReason;
 use model::{ApplierOwner, DesiredObject, FolderPath, RefusalCode, RepoPath};
 use serde::Serialize;
 
+use super::builds::subtree::Subtree;
 use super::outcome::Decision;
 use super::pass::Pass;
-use super::subtree::Subtree;
 use kustomize::OpaqueInput;
 use kustomize::fidelity::matches_template;
 

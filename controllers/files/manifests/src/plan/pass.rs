@@ -8,26 +8,26 @@ use model::{Collection, Edit, FileTree, FolderPath, ReadError, Refusal, RepoPath
 use serde_json::{Map, Value};
 use sops::EncryptedBytes;
 
-use super::applied::is_edit;
-use super::built::{BuildChanges, Changes};
-use super::deployed::DeployedBuilds;
+use super::appliers::applied::is_edit;
+use super::appliers::deployed::DeployedBuilds;
+use super::builds::built::{BuildChanges, Changes};
+use super::builds::outside_builds::OutsideBuilds;
+use super::builds::structure::Work;
 use super::desired_changes::{DesiredChange, DesiredChanges};
 use super::edits::{DocumentEdit, FileWork, NewText, apply, apply_in_sections, document_at};
-use super::encrypt::EncryptionContext;
+use super::encryption::encrypt::EncryptionContext;
 use super::intent::{DecidedActions, DecidedRemoval, Intent, RemovalCause};
-use super::new_objects::NewObjects;
 use super::omission::Omission;
 use super::outcome::{
     Decision, EncryptedObject, FileContent, FileEdit, FolderVerdict, ObjectDecision, Outcome,
     Retained, Scaled,
 };
-use super::outside_builds::OutsideBuilds;
+use super::place::new_objects::NewObjects;
 use super::policy::{Policy, PruneMode};
 use super::refuse;
-use super::structure::Work;
 use super::texts::Texts;
 use super::wanted::{comparable, scaled, wanted, without_namespace};
-use super::{Differences, Explanations, bootstrap, check, placeholder};
+use super::{Differences, Explanations, appliers::placeholder, check, place::bootstrap};
 use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
 use crate::placement::{Neighbours, NewDocuments, Placed, Unplaced};
 use crate::yaml::{self, NodePath};

@@ -227,7 +227,7 @@ impl Policy {
 
     /// Whether the `${…}` tokens of an object are patterns.
     pub(crate) fn keeps_tokens_of(&self, object: &Value) -> bool {
-        self.kustomize.keep_substitutions && !super::substitution::is_exempt(object)
+        self.kustomize.keep_substitutions && !super::appliers::substitution::is_exempt(object)
     }
 
     /// Whether the target's settings or its applier say that tokens are substituted.

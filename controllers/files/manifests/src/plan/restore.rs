@@ -8,9 +8,9 @@ use kustomize::fidelity::{divergences, has_reference};
 use model::fields::{copies_other_fields, copy_fields, diff_by_name};
 use model::{Edit, FieldPath, ReadError};
 
+use super::appliers::substitution::is_substituted;
 use super::fields::RenderedFolder;
 use super::outcome::Outcome;
-use super::substitution::is_substituted;
 
 impl RenderedFolder<'_> {
     /// Returns the fields whose live values come neither from this commit nor from the edit, or the root if a value has
@@ -43,7 +43,7 @@ impl RenderedFolder<'_> {
                 deployed
                     .changed_fields()
                     .into_iter()
-                    .filter(|field| super::deployed::differ(field, &rendered, &live)),
+                    .filter(|field| super::appliers::deployed::differ(field, &rendered, &live)),
             );
         }
         // Encrypted values cannot be compared, and are encrypted again.

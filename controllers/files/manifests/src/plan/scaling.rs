@@ -10,8 +10,8 @@ use std::sync::Arc;
 use model::{Author, DesiredObject, Edit, FieldPath, Namespace, ResourceId, ServedType, TypeId};
 use serde_json::Value;
 
+use super::builds::generations::ListLive;
 use super::desired_changes::{DesiredChange, named};
-use super::generations::ListLive;
 use super::{Decision, Intent, Outcome, Policy, Scaled, refuse};
 
 fn replicas() -> FieldPath {

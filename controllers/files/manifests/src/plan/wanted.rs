@@ -17,7 +17,7 @@ use model::{
 };
 use serde_json::{Map, Value};
 
-use super::added_metadata::{is_marked, keep_unapplied};
+use super::builds::added_metadata::{is_marked, keep_unapplied};
 use super::defaults::Defaults;
 use super::dependent::{Whole, mirrored_labels};
 use super::outcome::Scaled;

@@ -24,7 +24,7 @@ use model::{
 use serde_json::Value;
 
 use super::desired_changes::{DesiredChange, DesiredChanges};
-use super::encrypt::Encryption;
+use super::encryption::encrypt::Encryption;
 use super::outcome::{Decision, FileEdit, FolderVerdict, Outcome};
 use super::policy::Policy;
 use super::texts::{OpenFile, Texts};

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use model::{FileTree, IssueKind, ReadError, Refusal, RepoPath};
 use sops::{FingerprintKey, NewIdentity};
 
-use super::super::encrypt::{Encryption, EncryptionContext};
+use super::super::encryption::encrypt::{Encryption, EncryptionContext};
 use super::super::intent::Intent;
 use super::super::outcome::Decision;
 use super::super::policy::{Mode, Policy};

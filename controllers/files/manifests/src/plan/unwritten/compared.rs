@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::{Differences, OpaqueDigests, OpaqueValues};
 use crate::field_changes::FieldChanges;
 use crate::folder::Digest;
-use crate::plan::sensitive::is_ciphertext;
+use crate::plan::encryption::sensitive::is_ciphertext;
 use crate::plan::{Policy, as_stored};
 use crate::yaml;
 

@@ -8,11 +8,12 @@ use model::{Edit, FieldPath, FileEntry, FileTree, ReadError};
 use serde_json::Value;
 
 use super::{Differences, OpaqueDigests, OpaqueValues};
-use crate::plan::applied::edited_fields;
+use crate::plan::appliers::applied::edited_fields;
 use crate::plan::desired_changes::{DesiredChange, DesiredChanges, named};
 use crate::plan::wanted::{without_filled, without_namespace};
 use crate::plan::{
-    Decision, Intent, ObjectDecision, Omission, Outcome, RenderedFolder, refuse, sensitive,
+    Decision, Intent, ObjectDecision, Omission, Outcome, RenderedFolder, encryption::sensitive,
+    refuse,
 };
 use kustomize::fidelity::divergences;
 
