@@ -8,8 +8,8 @@ use std::sync::mpsc;
 use std::{iter, thread};
 
 use anyhow::Context as _;
+use kustomize::supplier::additions;
 use manifests::folder::{Folder, Joining, Prepared};
-use manifests::kustomize::supplier::additions;
 use model::{Directory, FileTree, Files, FolderPath, IssueKind, Layout, Node, ReadError};
 use serde_json::json;
 
@@ -354,10 +354,7 @@ fn answer(report: &AnalyzeReport, output: AnalyzeOutput) -> Result<(), Problem> 
         AnalyzeOutput::Json => serde_json::to_string_pretty(report).context(failed)? + "\n",
         AnalyzeOutput::Yaml => {
             let value = serde_json::to_value(report).context(failed)?;
-            value
-                .as_object()
-                .map(manifests::yaml::canonical)
-                .unwrap_or_default()
+            value.as_object().map(yaml::canonical).unwrap_or_default()
         }
     };
     print(&text)
@@ -416,7 +413,7 @@ fn text(report: &AnalyzeReport) -> String {
     if !report.suggested_git_targets.is_empty() {
         lines.push("\nsuggested targets".to_owned());
         for target in &report.suggested_git_targets {
-            let yaml = target.as_object().map(manifests::yaml::canonical);
+            let yaml = target.as_object().map(yaml::canonical);
             lines.push(format!("---\n{}", yaml.unwrap_or_default().trim_end()));
         }
     }

@@ -7,7 +7,7 @@ use anyhow::Result;
 use applier_api::census::Census;
 use applier_api::client::Api;
 use deployed::{ChartRenderer, Deployment, Index, OwnSources, Reach, Readers, Source};
-use manifests::kustomize::Cache;
+use kustomize::Cache;
 use model::live_appliers::LiveAppliers;
 use model::{ApplierOwner, FileTree, FolderPath, RepositoryUrl};
 

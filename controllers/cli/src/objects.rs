@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use manifests::folder::{TypeCatalog, built_in_types, custom_type};
 use manifests::plan::{DecidedActions, Defaults};
-use manifests::{Intent, Policy, yaml};
+use manifests::{Intent, Policy};
 use model::capture::FolderKind;
 use model::sanitize::identity;
 use model::{
@@ -530,7 +530,7 @@ pub(super) fn read_text(file: &Path) -> Result<String, Problem> {
         (file.display().to_string(), std::fs::read(file))
     };
     let bytes = bytes.map_err(|error| format!("{name} cannot be read: {error}"))?;
-    let text = manifests::yaml::encoding::decode(&bytes).ok_or_else(|| {
+    let text = yaml::encoding::decode(&bytes).ok_or_else(|| {
         format!("{name} cannot be read: it is neither UTF-8 nor UTF-16 with a byte order mark")
     })?;
     Ok(text.trim_start_matches('\u{feff}').to_owned())

@@ -57,9 +57,9 @@ pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
 }
 
 /// Reads what may be written in a kustomize folder.
-pub fn kustomize(target: &GitTarget) -> manifests::kustomize::WriteOptions {
+pub fn kustomize(target: &GitTarget) -> kustomize::WriteOptions {
     use crds::git_target::{OverrideCleanup, PatchMode, SharedFiles, Substitutions};
-    use manifests::kustomize::{PatchMode as Mode, WriteOptions};
+    use kustomize::{PatchMode as Mode, WriteOptions};
     let settings = target.spec.kustomize.clone().unwrap_or_default();
     WriteOptions {
         patches: match settings.patches {

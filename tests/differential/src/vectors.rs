@@ -1,6 +1,5 @@
 //! YAML edit vectors: an input, one change and the exact expected output.
 
-use manifests::yaml;
 use serde::Deserialize;
 use serde_json::Value;
 

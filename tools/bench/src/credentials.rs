@@ -76,8 +76,7 @@ fn print_alarms(directory: &Path) -> Result<()> {
 /// Returns the objects of a file that would be written in plain text. A template or another file has none.
 fn objects_in(file: &Path) -> Result<Vec<Value>> {
     let bytes = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let mut documents =
-        manifests::yaml::values(&String::from_utf8_lossy(&bytes)).unwrap_or_default();
+    let mut documents = yaml::values(&String::from_utf8_lossy(&bytes)).unwrap_or_default();
     documents.retain(|document| {
         document["apiVersion"].is_string()
             && document["metadata"]["name"].is_string()

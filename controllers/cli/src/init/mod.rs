@@ -261,7 +261,7 @@ fn documents(objects: &[Value]) -> String {
     let documents = objects
         .iter()
         .filter_map(Value::as_object)
-        .map(manifests::yaml::canonical);
+        .map(yaml::canonical);
     Vec::from_iter(documents).join("---\n")
 }
 

@@ -47,7 +47,7 @@ fn recipients_of_files(
     let encrypted = folder.documents().filter(|document| document.encrypted);
     let mut named = Vec::new();
     for file in BTreeSet::from_iter(encrypted.map(|document| &document.path)) {
-        let documents = manifests::yaml::values(&read(tree, file)?).unwrap_or_default();
+        let documents = yaml::values(&read(tree, file)?).unwrap_or_default();
         let keys = documents
             .iter()
             .filter_map(|it| it["sops"]["age"].as_array())

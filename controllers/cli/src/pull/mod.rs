@@ -24,8 +24,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use crds::GitTarget;
+use kustomize::PatchMode;
 use manifests::folder::Joining;
-use manifests::kustomize::PatchMode;
 use manifests::{Encryption, Folder, Policy};
 use model::capture::FolderKind;
 use model::{FileTree, FolderPath, RepoPath};

@@ -129,7 +129,7 @@ struct Requested {
 
 impl Requested {
     fn is(&self, id: &ResourceId) -> bool {
-        let stem = manifests::kustomize::stem_of(&self.name).unwrap_or(&self.name);
+        let stem = kustomize::stem_of(&self.name).unwrap_or(&self.name);
         self.types.contains(&id.type_id) && stable(id).name.as_str() == stem
     }
 }

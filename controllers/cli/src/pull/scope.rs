@@ -131,7 +131,7 @@ pub(super) fn objects_of_file(
         .into());
     }
 
-    let is_named = |id: &manifests::kustomize::Id| {
+    let is_named = |id: &kustomize::Id| {
         named
             .iter()
             .any(|document| document["kind"] == id.kind && document["metadata"]["name"] == id.name)

@@ -150,7 +150,7 @@ fn show(arguments: &Arguments, found: &Found) -> Result<Exit, Problem> {
     print(
         &match (arguments.output.as_str(), serde_json::json!(report)) {
             ("json", value) => format!("{value:#}\n"),
-            ("yaml", serde_json::Value::Object(fields)) => manifests::yaml::canonical(&fields),
+            ("yaml", serde_json::Value::Object(fields)) => yaml::canonical(&fields),
             _ => layout.text(report),
         },
     )?;

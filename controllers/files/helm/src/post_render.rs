@@ -2,7 +2,6 @@
 //!
 //! A render then has the fields that they override, like the manifest that Helm stores.
 
-use manifests::yaml;
 use model::IssueKind;
 use routes::PostRenderers;
 use serde_json::Value;

@@ -27,4 +27,3 @@ pub use plan::{
     DecidedActions, Decision, Encryption, EncryptionContext, FileContent, FileEdit, FolderVerdict,
     Intent, Mode, Outcome, Policy, PruneMode, plan,
 };
-pub use {kustomize, yaml};

@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
-use manifests::kustomize::overlay::Overlay;
+use kustomize::overlay::Overlay;
 use manifests::plan::wanted_whole;
-use manifests::{DecidedActions, Decision, FileContent, FileEdit, Outcome, Policy, yaml};
+use manifests::{DecidedActions, Decision, FileContent, FileEdit, Outcome, Policy};
 use model::fields::diff_by_name;
 use model::{
     CommitId, Edit, FieldPath, FileTree, IssueKind, Location, ReadError, Refusal, RefusalCode,

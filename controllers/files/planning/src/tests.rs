@@ -33,7 +33,7 @@ fn served(version: &str) -> ServedType {
 }
 
 pub(crate) fn object(text: &str) -> DesiredObject {
-    let value = manifests::yaml::values(text).unwrap().remove(0);
+    let value = yaml::values(text).unwrap().remove(0);
     let version = value["apiVersion"].as_str().unwrap().replace("apps/", "");
     let live = LiveObject {
         served: Arc::new(served(&version)),
@@ -273,7 +273,7 @@ fn a_key_that_git_removed_from_an_encrypted_document_is_a_leftover() {
     let managed =
         "shop\n  managedFields: [{manager: kubectl-edit, fieldsV1: {'f:spec': {'f:old': {}}}}]";
     let text = deployment("web", "{kept: a, old: b}").replace("shop", managed);
-    let value = manifests::yaml::values(&text).unwrap().remove(0);
+    let value = yaml::values(&text).unwrap().remove(0);
     let owners = model::fields::Ownership::of(value.as_object().unwrap());
     let snapshot = model::Snapshot {
         target: model::TargetKey::new(

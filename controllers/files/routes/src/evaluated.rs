@@ -2,7 +2,7 @@
 //!
 //! Nothing is escaped, because it is not known how many levels of templates a value passes.
 
-use manifests::kustomize::fidelity::has_reference;
+use kustomize::fidelity::has_reference;
 use manifests::text_check::all_text;
 use serde_json::Value;
 

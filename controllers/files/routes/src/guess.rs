@@ -6,7 +6,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use manifests::text_check::scalars;
-use manifests::yaml;
 use serde_json::{Value, json};
 
 use crate::path::{Change, Step, below, get, nested};

@@ -1,7 +1,7 @@
 //! Sets an image in the `images` of a Kustomization or an Application.
 
-use manifests::kustomize::ImageReference;
-use manifests::kustomize::change::marker::MARKER;
+use kustomize::ImageReference;
+use kustomize::change::marker::MARKER;
 use serde_json::{Value, json};
 
 /// Flux has maps, and Argo CD has `[NAME=]IMAGE`.

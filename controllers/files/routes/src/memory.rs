@@ -1,7 +1,6 @@
 //! Gives documents the form of files, for a build that has none in Git.
 
-use manifests::kustomize::overlay::Overlay;
-use manifests::yaml;
+use kustomize::overlay::Overlay;
 use model::files::Content;
 use model::{ContentId, Contents, FileTree, Files, ReadError, RepoPath};
 use serde_json::Value;

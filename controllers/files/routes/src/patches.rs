@@ -5,11 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use manifests::kustomize::change::{
-    DesiredChange, Normalizer, ObjectKey, PATCH_HEADER, Scope, change_render,
-};
-use manifests::kustomize::{self, Cache, PatchMode};
-use manifests::yaml;
+use kustomize::change::{DesiredChange, Normalizer, ObjectKey, PATCH_HEADER, Scope, change_render};
+use kustomize::{self, Cache, PatchMode};
 use model::{FileTree, RepoPath};
 use serde_json::{Value, json};
 

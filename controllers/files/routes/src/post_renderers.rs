@@ -1,7 +1,7 @@
 //! Runs and edits the `postRenderers` of a HelmRelease.
 
-use manifests::kustomize::change::Normalizer;
-use manifests::kustomize::{self, Cache, Render};
+use kustomize::change::Normalizer;
+use kustomize::{self, Cache, Render};
 use model::FolderPath;
 use serde_json::{Value, json};
 
@@ -69,7 +69,7 @@ impl PostRenderers {
             .filter(|it| is_own_patch(it));
         let texts = own.filter_map(|it| it["patch"].as_str());
         texts
-            .flat_map(|it| manifests::yaml::values(it).unwrap_or_default())
+            .flat_map(|it| yaml::values(it).unwrap_or_default())
             .collect()
     }
 

@@ -3,8 +3,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use deployed::{Given, Parent, Readers};
-use manifests::kustomize::Cache;
-use manifests::yaml;
+use kustomize::Cache;
 use model::{ApplierBuild, ApplierOwner, FileTree, RepoPath};
 use serde_json::{Value, json};
 

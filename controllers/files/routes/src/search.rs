@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use manifests::kustomize::overlay::Overlay;
+use kustomize::overlay::Overlay;
 use model::{FileTree, RepoPath};
 use serde_json::Value;
 

@@ -5,10 +5,10 @@
 
 use std::ops::Range;
 
-use manifests::kustomize::change::marker;
-use manifests::yaml::{self, FieldLines, NodePath, encoding};
+use kustomize::change::marker;
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 use serde_json::Value;
+use yaml::{self, FieldLines, NodePath, encoding};
 
 use crate::evaluated::gains_action;
 use crate::path::{Step, get, set};

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use manifests::kustomize::overlay::Overlay;
-use manifests::yaml;
+use kustomize::overlay::Overlay;
 use model::{FileTree, RepoPath};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -114,7 +113,7 @@ fn our_override_goes_when_an_edit_restores_the_value_below_it() {
     let plain = format!("defaults:\n  pool: small\n{VALUES}");
     let overridden = format!(
         "{plain}      pool: large{}\n",
-        manifests::kustomize::change::marker::MARKER
+        kustomize::change::marker::MARKER
     );
     assert_eq!(set(&overridden, "pool", json!("small")), Ok(plain));
     assert_eq!(

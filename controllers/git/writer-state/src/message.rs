@@ -164,7 +164,7 @@ pub struct TargetConfig {
     pub placement: manifests::Placement,
     /// What may be written in a kustomize folder beyond documents and entries.
     #[serde(default)]
-    pub kustomize: manifests::kustomize::WriteOptions,
+    pub kustomize: kustomize::WriteOptions,
     /// Its commit message templates.
     #[serde(default)]
     pub wording: MessageTemplates,

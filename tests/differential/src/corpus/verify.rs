@@ -1,8 +1,8 @@
 //! Checks YAML edits by parsing the text before and after with the oracle.
 
 use anyhow::Result;
-use manifests::yaml::{self, EditError, Reading};
 use serde_json::Value;
+use yaml::{self, EditError, Reading};
 
 use super::{Report, Text};
 use crate::change::Change;

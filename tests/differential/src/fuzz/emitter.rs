@@ -1,6 +1,5 @@
 //! Fuzz target: emitted YAML parses back to the same value, with our parser and with `serde_yaml`.
 
-use manifests::yaml;
 use serde_json::{Map, Number, Value};
 
 use super::ensure;

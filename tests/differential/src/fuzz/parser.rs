@@ -1,8 +1,8 @@
 //! Fuzz target: the parser does not panic, its entry points agree, and it agrees with `serde_yaml`.
 
-use manifests::yaml::{self, EditError};
 use serde::Deserialize;
 use serde_json::Value;
+use yaml::{self, EditError};
 
 use super::ensure;
 

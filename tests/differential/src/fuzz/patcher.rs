@@ -1,7 +1,7 @@
 //! Fuzz target: an edit gives the desired value and leaves other documents unchanged, or is refused.
 
-use manifests::yaml::{self, EditError, Reading};
 use serde_json::Value;
+use yaml::{self, EditError, Reading};
 
 use super::ensure;
 use crate::change::{self, Change};

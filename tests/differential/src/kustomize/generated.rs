@@ -1,7 +1,7 @@
 //! Random generators whose inputs contain characters that are special to the parsers.
 
-use manifests::kustomize::generator::{GeneratorEntry, GeneratorOptions, Input, Text, file_source};
-use manifests::kustomize::node::{FileId, Site};
+use kustomize::generator::{GeneratorEntry, GeneratorOptions, Input, Text, file_source};
+use kustomize::node::{FileId, Site};
 
 use super::archive::Files;
 use crate::rng::Rng;

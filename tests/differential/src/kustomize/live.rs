@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use manifests::kustomize::change::{Changed, DesiredChange, Normalizer, ObjectKey, change_with};
-use manifests::kustomize::node::{Content, Supplier};
-use manifests::kustomize::{Cache, PatchMode, Render, Rendered};
+use kustomize::change::{Changed, DesiredChange, Normalizer, ObjectKey, change_with};
+use kustomize::node::{Content, Supplier};
+use kustomize::{Cache, PatchMode, Render, Rendered};
 use model::FolderPath;
 use serde_json::{Map, Value, json};
 

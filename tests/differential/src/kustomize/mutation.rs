@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use manifests::kustomize::Render;
-use manifests::kustomize::node::{
+use kustomize::Render;
+use kustomize::node::{
     Content, Derived, FileId, ImagePart, ImageParts, Node, Piece, PieceSource, Site, Supplier,
 };
 use serde_json::Value;

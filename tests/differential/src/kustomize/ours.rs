@@ -1,7 +1,7 @@
 //! Our renderer over files in memory.
 
+use kustomize::{BuildError, Render, build, graph};
 use manifests::folder::{Folder, Joining};
-use manifests::kustomize::{BuildError, Render, build, graph};
 use model::{FilesInMemory, FolderPath, RepoPath};
 use serde_json::Value;
 

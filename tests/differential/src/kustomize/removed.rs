@@ -7,11 +7,11 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, Result, bail};
-use manifests::kustomize::change::ObjectKey;
-use manifests::kustomize::remove::{
+use kustomize::change::ObjectKey;
+use kustomize::remove::{
     Changes, Removed, RemovedObject, generated, inherited, orphans, restore, without_orphans,
 };
-use manifests::kustomize::{BuildError, Cache, Render, Rendered, build, graph};
+use kustomize::{BuildError, Cache, Render, Rendered, build, graph};
 use model::{FilesInMemory, FolderPath, Refusal};
 
 use super::archive::{self, Files};

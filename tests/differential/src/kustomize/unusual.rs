@@ -47,7 +47,7 @@ pub fn variants(folder: &Variant) -> Vec<Variant> {
     {
         let text = String::from_utf8_lossy(content);
         let mut changes = spellings(&text);
-        if let Ok([value]) = manifests::yaml::values(&text).as_deref() {
+        if let Ok([value]) = yaml::values(&text).as_deref() {
             let values = changed_values(value).into_iter();
             changes.extend(values.map(|(title, value)| (title, block_style(&value).into())));
         }
@@ -153,7 +153,7 @@ const ENDINGS: [&str; 27] = [
 
 /// Returns other ways to write a file.
 fn spellings(text: &str) -> Vec<(String, Vec<u8>)> {
-    let values = manifests::yaml::values(text).unwrap_or_default();
+    let values = yaml::values(text).unwrap_or_default();
     let json = values
         .first()
         .map(|value| format!("{value:#}"))
@@ -206,5 +206,5 @@ fn spellings(text: &str) -> Vec<(String, Vec<u8>)> {
 fn block_style(value: &Value) -> String {
     value
         .as_object()
-        .map_or_else(|| value.to_string(), manifests::yaml::canonical)
+        .map_or_else(|| value.to_string(), yaml::canonical)
 }

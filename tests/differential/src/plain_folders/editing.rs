@@ -221,7 +221,7 @@ fn canonical_style(rng: &mut Rng) -> Option<Case> {
     let value = builder.object(kind);
     let wanted = tweaked(&value, builder.rng)?;
     let object = value.as_object()?;
-    let text = manifests::yaml::canonical(object);
+    let text = yaml::canonical(object);
     let file = path(&format!("{TEAM}/of-ours.yaml"));
     let at = builder.put_document(&file, Document::written(value, text));
     builder.edit(&at, wanted);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-use manifests::{Encryption, yaml};
+use manifests::Encryption;
 use model::{Millis, ResourceId};
 use serde_json::{Map, Value};
 use sops::{

@@ -9,7 +9,7 @@ use differential::kustomize::effort::Effort;
 use differential::kustomize::oracle::{Oracle, Version};
 use differential::kustomize::ours;
 use differential::rng::Rng;
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 use manifests::{FileContent, Folder, Intent, Mode, Policy, TypeCatalog};
 use model::{DesiredObject, FolderPath, LiveObject, ServedType, TypeId};
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use differential::kustomize::effort::Effort;
 use differential::kustomize::oracle::{Oracle, Version};
 use differential::kustomize::ours;
 use differential::rng::Rng;
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 use manifests::{FileContent, Folder, Intent, Mode, Outcome, Policy, TypeCatalog};
 use model::applications::Applications;
 use model::capture::FolderKind;
@@ -425,8 +425,7 @@ fn an_entry_with_a_version_in_its_name_matches_only_that_version() -> Result<()>
         let mut web = workload("web");
         *web.pointer_mut(CONTAINER).context("no container")? =
             json!({"name": "app", "image": deployed});
-        let entry =
-            json!({"name": manifests::kustomize::lapsing::name_for(fixed), "newTag": "fix"});
+        let entry = json!({"name": kustomize::lapsing::name_for(fixed), "newTag": "fix"});
         let kustomization = json!({"resources": ["web.yaml"], "images": [entry]});
         let files = Files::from(
             [("web.yaml", web), ("kustomization.yaml", kustomization)]
@@ -440,7 +439,7 @@ fn an_entry_with_a_version_in_its_name_matches_only_that_version() -> Result<()>
         };
         let image = format!("{CONTAINER}/image");
         let tree = ours::tree(&files).map_err(|error| anyhow!(error))?;
-        let own = manifests::kustomize::build(tree.tree(), &FolderPath::new("web")?)
+        let own = kustomize::build(tree.tree(), &FolderPath::new("web")?)
             .map_err(|error| anyhow!("{error:?}"))?;
         for built in [
             build(&mut oracle, &files, "web")?.remove(0),

@@ -15,7 +15,7 @@ use differential::kustomize::folders::{ROOT, repository};
 use differential::kustomize::mutation::mutations;
 use differential::kustomize::ours;
 use differential::rng::Rng;
-use manifests::kustomize::{BuildError, Cache, Render, build_with};
+use kustomize::{BuildError, Cache, Render, build_with};
 use model::files::{Content, ReadError};
 use model::{ContentId, Contents, FileEntry, FileTree, FolderPath, RepoPath};
 

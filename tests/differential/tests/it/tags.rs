@@ -7,7 +7,6 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use differential::oracle::Oracle;
 use differential::tags::{below, mappings};
-use manifests::yaml;
 use serde_json::{Value, json};
 use testkit::{Tool, Tools};
 

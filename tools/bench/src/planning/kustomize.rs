@@ -157,7 +157,7 @@ pub(crate) fn deployment(at: usize, namespace: Option<&str>, tag: &str) -> Strin
 }
 
 pub(crate) fn live(text: &str) -> Result<Arc<DesiredObject>> {
-    let mut values = manifests::yaml::values(text)?;
+    let mut values = yaml::values(text)?;
     let value = values.pop().context("a document")?;
     let served = ServedType {
         type_id: TypeId::new("apps", "deployments"),

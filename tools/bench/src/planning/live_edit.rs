@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 use manifests::{FileContent, Folder, Intent, Mode};
 use model::{FilesInMemory, RepoPath};
 use nix::time::ClockId;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use kustomize::fidelity::divergences;
 use manifests::folder::{Document, Folder, Join, Joining, TypeCatalog, Usage};
-use manifests::kustomize::fidelity::divergences;
 use model::{Content, FileEntry, FileTree, FolderPath, Layout, Namespace, RepoPath, TypeId};
 use serde_json::{Value, json};
 use sops::sops_config::{bootstrapped_for, config_paths};
@@ -315,7 +315,7 @@ pub(super) fn has_tokens(tree: FileTree<'_>, folder: &Folder) -> Result<bool, Pr
     let has_token = |value: &Value| !divergences(value, &Value::Null).is_empty();
     let files: BTreeSet<&RepoPath> = folder.documents().map(|it| &it.path).collect();
     for file in files {
-        let values = manifests::yaml::values(&read(tree, file)?).unwrap_or_default();
+        let values = yaml::values(&read(tree, file)?).unwrap_or_default();
         if values.iter().any(has_token) {
             return Ok(true);
         }

@@ -4,8 +4,8 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use deployed::EntryPath;
-use manifests::kustomize::{self, Additions, BuildError, Cache, FILE_NAMES, Graph};
-use manifests::{TypeCatalog, yaml};
+use kustomize::{self, Additions, BuildError, Cache, FILE_NAMES, Graph};
+use manifests::TypeCatalog;
 use model::ignore::IgnoreRules;
 use model::{Content, FileEntry, FileTree, Files, FolderPath, Node, ReadError, RepoPath};
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use manifests::kustomize::Graph;
+use kustomize::Graph;
 use model::{Files, FolderPath, RepoPath};
 
 use super::candidates::Candidate;

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use anyhow::Result;
-use manifests::kustomize::{self, FILE_NAMES, Graph};
+use kustomize::{self, FILE_NAMES, Graph};
 use model::{
     ApplierBuild, ApplierOwner, Files, FolderPath, Namespace, ObjectName, Refusal, ResourceId,
     TypeId,

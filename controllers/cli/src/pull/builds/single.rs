@@ -1,6 +1,6 @@
 //! Takes a path as one folder, and finds the deployed build that reads it.
 
-use manifests::kustomize::Graph;
+use kustomize::Graph;
 use model::{ApplierBuild, ApplierOwner, Files, FolderPath, RepoPath};
 
 use super::candidates::{Candidate, has_file};

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use deployed::spec::argocd::{Application, ApplicationSource, Helm};
 use deployed::spec::first;
 use deployed::{OwnSources, Source};
+use kustomize::FILE_NAMES;
 use manifests::folder::helm::resolve;
-use manifests::kustomize::FILE_NAMES;
-use manifests::yaml::Step;
 use model::{ApplierOwner, FileTree, ReadError};
+use yaml::Step;
 
 use super::layer::{Field, ParameterPlace, Place};
 use super::repository::{Object, chart_at};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use manifests::kustomize::change::marker;
-use manifests::kustomize::overlay::Overlay;
-use manifests::{Mode, yaml};
+use kustomize::change::marker;
+use kustomize::overlay::Overlay;
+use manifests::Mode;
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 

@@ -2,7 +2,6 @@
 //! patches and live parameters alike.
 
 use manifests::text_check::all_text;
-use manifests::yaml;
 use model::fields::MIN_SECRET_LENGTH;
 use serde_json::{Map, Value, json};
 

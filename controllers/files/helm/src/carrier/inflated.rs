@@ -1,11 +1,11 @@
 //! Reads the entries of kustomize's `helmCharts`.
 
+use kustomize::{Graph, OpaqueKind};
 use manifests::Folder;
 use manifests::folder::helm::resolve;
-use manifests::kustomize::{Graph, OpaqueKind};
-use manifests::yaml::Step;
 use model::{FileTree, FolderPath, ReadError, RepoPath};
 use serde_json::Value;
+use yaml::Step;
 
 use super::layer::Place;
 use super::repository::{chart_at, documents};
@@ -64,7 +64,7 @@ fn build(
         Vec::new()
     };
     for resource in &reader.resources {
-        if let manifests::kustomize::Resource::Folder(base) = &resource.value {
+        if let kustomize::Resource::Folder(base) = &resource.value {
             build(graph, base, tree, &mut own, false)?;
         }
     }

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use manifests::kustomize::change::marker;
-use manifests::yaml::{self, Step};
+use kustomize::change::marker;
 use model::{FileTree, FolderPath, ReadError, RepoPath};
 use serde_json::Value;
+use yaml::{self, Step};
 
 use super::repository::{Object, bytes, read};
 use super::values_text::parse;

@@ -1,9 +1,9 @@
 //! Merges the values of a release from another version of its files, to see what some of their lines do.
 
-use manifests::kustomize::change::marker;
-use manifests::yaml::Step;
+use kustomize::change::marker;
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
+use yaml::Step;
 
 use super::layer::{Field, Place};
 use super::repository::{documents, read};

@@ -1,9 +1,9 @@
 //! The documents and patches that make up a layer, and the keys in them that we added.
 
-use manifests::kustomize::change::{PATCH_HEADER, marker};
-use manifests::yaml::Step;
+use kustomize::change::{PATCH_HEADER, marker};
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
+use yaml::Step;
 
 use super::layer::{Field, Layer, Place};
 use super::repository::read;

@@ -1,7 +1,7 @@
 //! Writes the post-renderers of a HelmRelease.
 
+use kustomize::overlay::Overlay;
 use manifests::Mode;
-use manifests::kustomize::overlay::Overlay;
 use model::{ApplierOwner, FileTree, RepoPath};
 use routes::{Helm, PostRenderers, lend};
 

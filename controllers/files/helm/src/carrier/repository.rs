@@ -7,14 +7,14 @@ use deployed::spec::argocd::APPLICATION;
 use deployed::spec::flux_helm::HELM_RELEASE;
 use deployed::spec::{ObjectRef, Read, type_of};
 use deployed::{Index, OwnSources};
+use kustomize::node::{Node, Supplier};
+use kustomize::{FILE_NAMES, Home, Rendered};
+use manifests::Folder;
 use manifests::folder::helm::resolve;
-use manifests::kustomize::node::{Node, Supplier};
-use manifests::kustomize::{FILE_NAMES, Home, Rendered};
-use manifests::yaml::Step;
-use manifests::yaml::position::Position;
-use manifests::{Folder, yaml};
 use model::{Content, FileEntry, FileTree, Files, FolderPath, ReadError, RepoPath};
 use serde_json::Value;
+use yaml::Step;
+use yaml::position::Position;
 
 use super::{Release, Routed, Settings, argocd, flux, text};
 

@@ -1,7 +1,6 @@
 //! What a post-renderer or a kustomization may change after Helm. No render proves an edit of such a field.
 
 use manifests::folder::helm::resolve;
-use manifests::yaml;
 use model::{Edit, FieldPath};
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use deployed::{Given, Readers, name_of, read_text};
-use manifests::kustomize::change::marker;
-use manifests::yaml::{self, Step};
+use kustomize::change::marker;
 use model::fields::{copy_fields, diff_by_name};
 use model::{ApplierOwner, FileTree, IssueKind, ReadError, RepoPath};
 use routes::{Helm, Route, Site, Wish, lend};
 use serde_json::Value;
+use yaml::{self, Step};
 
 use super::release::not_writable;
 use super::repository::Object;

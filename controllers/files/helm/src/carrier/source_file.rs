@@ -1,9 +1,9 @@
 //! The parameters in an Application's `.argocd-source-APP.yaml`, where Argo CD Image Updater commits its tags.
 
-use manifests::kustomize::overlay::Overlay;
-use manifests::yaml::Step;
+use kustomize::overlay::Overlay;
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
+use yaml::Step;
 
 use super::layer::ParameterPlace;
 use super::repository::documents;

@@ -1,7 +1,6 @@
 //! Reads and edits a file or string of values, which may have nothing but comments.
 
-use manifests::kustomize::change::marker;
-use manifests::yaml;
+use kustomize::change::marker;
 use serde_json::{Value, json};
 
 /// What becomes of a text's `{}` while it has values, so that an undo can tell it from an empty text.

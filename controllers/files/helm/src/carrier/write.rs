@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifests::kustomize::FILE_NAMES;
-use manifests::kustomize::change::{PATCH_HEADER, marker};
-use manifests::kustomize::overlay::Overlay;
-use manifests::yaml::{Step, encoding};
+use kustomize::FILE_NAMES;
+use kustomize::change::{PATCH_HEADER, marker};
+use kustomize::overlay::Overlay;
 use manifests::{FileContent, Folder, Intent, Mode, Outcome, Policy};
 use model::{
     FileTree, FolderPath, LiveObject, Namespace, ReadError, Refusal, RepoPath, ServedType, TypeId,
 };
 use routes::{Helm, lend};
 use serde_json::{Map, Value};
+use yaml::{Step, encoding};
 
 use super::check::changes;
 use super::layer::{Field, ParameterPlace, Place};

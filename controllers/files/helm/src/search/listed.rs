@@ -4,7 +4,6 @@
 
 use manifests::plan::{wanted_whole, without_defaults};
 use manifests::text_check::adds_template;
-use manifests::yaml;
 use model::fields::copy_fields;
 use model::{Edit, FieldPath};
 use serde_json::Value;

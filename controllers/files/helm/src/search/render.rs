@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use manifests::yaml;
 use model::fields::diff_by_name;
 use model::{DesiredObject, FieldPath, IssueKind};
 use serde_json::Value;

@@ -1,6 +1,5 @@
 //! Carries a change of a rendered map or list over to a value, which may hold only a part of it, or in another form.
 
-use manifests::yaml;
 use serde_json::{Map, Value, json};
 
 use super::path::{children, is_empty, items, join, set};

@@ -10,7 +10,7 @@ use super::open_text::OpenText;
 use super::removal_mark::RemovalMark;
 use super::texts::Texts;
 use crate::folder::TypeCatalog;
-use crate::yaml::Reading;
+use yaml::Reading;
 use yaml::position::{Position, list_items};
 
 /// A Kubernetes document: it has an `apiVersion`, a `kind` and a `metadata.name`. Only a digest of its content is kept.

@@ -3,7 +3,6 @@
 
 use serde_json::Value;
 
-use crate::yaml;
 use yaml::position::list_item;
 
 /// The JSON pointer of such a text in its document.

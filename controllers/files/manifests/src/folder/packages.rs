@@ -14,7 +14,6 @@ use model::{
 use super::index::{AcceptedFolder, Folder};
 use super::issue::folder_issue;
 use super::role::Part;
-use crate::yaml;
 
 const CHART_FILE: &str = "Chart.yaml";
 /// The subdirectories of a chart from which Helm takes objects.

@@ -12,10 +12,10 @@ use super::open_text::OpenText;
 use super::recipients::recipients_of;
 use super::removal_mark::read_marks;
 use super::role::{Part, Role, role};
-use crate::yaml::{self, FieldLines, NodePath, Reading};
 use model::ignore::pattern_of;
 use yaml::encoding::{self, manifest_text};
 use yaml::position::{Position, list_item, list_items};
+use yaml::{self, FieldLines, NodePath, Reading};
 
 /// The result of scanning a file.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use super::edits::{FileWork, NewText};
 use super::texts::OpenFile;
-use crate::yaml;
 
 /// Whether the new text has exactly the untouched documents byte for byte, the edited ones with their desired values,
 /// none of the removed ones, and the new ones at the end.

@@ -15,7 +15,6 @@ use super::texts::OpenFile;
 use super::wanted::leave_namespace_out;
 use crate::folder::{Document, ITEMS, Position, RemovalMark, list_items};
 use crate::placement::Unplaced;
-use crate::yaml;
 
 /// The actions on one file.
 #[derive(Default)]

@@ -30,10 +30,10 @@ use super::wanted::{comparable, scaled, wanted, without_namespace};
 use super::{Differences, Explanations, appliers::placeholder, check, place::bootstrap};
 use crate::folder::{AcceptedFolder, Digest, Document, NameTemplate};
 use crate::placement::{Neighbours, NewDocuments, Placed, Unplaced};
-use crate::yaml::{self, NodePath};
 use kustomize::fidelity::{divergences, has_tokens};
 use kustomize::{Cache, Render};
 use yaml::encoding;
+use yaml::{self, NodePath};
 
 /// Turns desired changes into work on files, and the work into edits and decisions.
 pub(crate) struct Pass<'a, 's> {

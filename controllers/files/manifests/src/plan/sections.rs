@@ -8,7 +8,6 @@ use std::ops::Range;
 use serde_json::Value;
 
 use crate::folder::{Digest, Document};
-use crate::yaml;
 
 /// Smaller files are parsed whole.
 const LARGE: usize = 256 << 10;

@@ -15,7 +15,6 @@ use super::defaults::{Defaults, Shape, Slot, Spelling};
 use super::dependent::{Filled, Whole, by_document};
 use super::equivalent::{is_rounded, means, spelt_alike};
 use crate::folder::AcceptedFolder;
-use crate::yaml;
 use kustomize::change::Normalizer;
 use kustomize::env;
 

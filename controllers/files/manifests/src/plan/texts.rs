@@ -11,7 +11,7 @@ use super::sections::Sections;
 use crate::folder::Document;
 use yaml::encoding;
 
-use crate::yaml::{self, FieldLines, NodePath};
+use yaml::{self, FieldLines, NodePath};
 
 /// The maximum number of cached bytes.
 const KEPT: usize = 32 << 20;

@@ -4,8 +4,6 @@ use model::FieldPath;
 use model::fields::{diff_by_name, may_replace};
 use serde_json::Value;
 
-use crate::yaml;
-
 /// Maps whose entries are valid without each other.
 pub(super) const INDEPENDENT: [&str; 4] = ["metadata", "labels", "annotations", "data"];
 

@@ -24,7 +24,6 @@ use super::outcome::Scaled;
 use super::policy::Policy;
 use super::settle::{Cursor, counterparts, settle};
 use crate::folder::{AcceptedFolder, Document};
-use crate::yaml;
 use kustomize::Rendered;
 use kustomize::fidelity::{keep_rendered, keep_tokens};
 

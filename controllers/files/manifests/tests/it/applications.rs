@@ -58,7 +58,7 @@ fn company() -> TestRepo {
             "apps/old/kustomization.yaml",
             "resources:\n- missing.yaml\n",
         );
-    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    repo.policy.kustomize.patches = kustomize::PatchMode::Author;
     Arc::make_mut(&mut repo.policy.capture).edits_only = true;
     cover(&mut repo, &["apps/web/staging", "apps/mail"], |_| ());
     repo
@@ -433,7 +433,7 @@ fn nothing_is_planned_before_the_appliers_are_known() {
 fn the_explanation_of_a_refusal_shows_no_withheld_password() {
     for withholds in [false, true] {
         let mut repo = company();
-        repo.policy.kustomize = manifests::kustomize::WriteOptions::default();
+        repo.policy.kustomize = kustomize::WriteOptions::default();
         Arc::make_mut(&mut repo.policy.capture).withholds_passwords = withholds;
         let changed = edit(
             &repo,

@@ -36,7 +36,7 @@ fn live(kind: &str, name: &str) -> Value {
 /// Returns the document of that kind and name, to the byte.
 fn document(kind: &str, name: &str) -> String {
     let is_it = |text: &&str| {
-        let value = manifests::yaml::values(text).unwrap().remove(0);
+        let value = yaml::values(text).unwrap().remove(0);
         value["kind"] == kind && value["metadata"]["name"] == name
     };
     DOCUMENTS.split("---\n").find(is_it).unwrap().to_owned()
@@ -116,7 +116,7 @@ fn changes(text: &str, object: Value) -> Vec<String> {
 #[test]
 fn server_defaults_are_not_a_difference() {
     let objects = live_objects();
-    let documents = manifests::yaml::values(DOCUMENTS).unwrap();
+    let documents = yaml::values(DOCUMENTS).unwrap();
     assert_eq!(objects.len(), documents.len());
     let outcome = planned(DOCUMENTS, &objects);
     assert!(
@@ -369,7 +369,7 @@ fn replicas_that_an_autoscaler_set_are_no_difference() {
 
 /// Like `changes`, for an object given as YAML.
 fn changed(text: &str, object: &str) -> Vec<String> {
-    changes(text, manifests::yaml::values(object).unwrap().remove(0))
+    changes(text, yaml::values(object).unwrap().remove(0))
 }
 
 const NETWORK_POLICY: &str = "\
@@ -599,7 +599,7 @@ spec:
     weight: 1.5   # explicit
   - host: b   # B
 ";
-    let mut live = manifests::yaml::values(text).unwrap().remove(0);
+    let mut live = yaml::values(text).unwrap().remove(0);
     live["spec"]["parts"] = json!([
         {"host": "z", "weight": 1.5},
         {"host": "a", "weight": 1.5},
@@ -629,7 +629,7 @@ fn nulls_and_empty_values_of_a_custom_kind_are_values() {
 #[test]
 fn an_empty_list_that_comes_back_as_a_null_is_no_difference() {
     let text = "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\nmetadata: {name: a, namespace: b}\nrules: []\n";
-    let mut object = manifests::yaml::values(text).unwrap().remove(0);
+    let mut object = yaml::values(text).unwrap().remove(0);
     object["rules"] = Value::Null;
     assert_eq!(changes(text, object), [""; 0]);
 }
@@ -639,7 +639,7 @@ fn changes_of_spec((api_version, kind): (&str, &str), spec: &str, live: Value) -
     let text = format!(
         "apiVersion: {api_version}\nkind: {kind}\nmetadata: {{name: a, namespace: b}}\nspec:\n{spec}"
     );
-    let mut object = manifests::yaml::values(&text).unwrap().remove(0);
+    let mut object = yaml::values(&text).unwrap().remove(0);
     object["spec"] = live;
     changes(&text, object)
 }
@@ -715,7 +715,7 @@ fn a_value_that_replaces_null_is_written_without_defaults() {
 #[test]
 fn a_new_entry_of_a_map_is_written_although_it_has_the_default_value() {
     let text = "apiVersion: example.com/v1\nkind: Shelf\nmetadata: {name: a}\nspec:\n  a: 2\n";
-    let mut object = manifests::yaml::values(text).unwrap().remove(0);
+    let mut object = yaml::values(text).unwrap().remove(0);
     object["spec"]["b"] = json!(1);
     let served = served(&object);
     let catalog: TypeCatalog = [&served].into_iter().collect();
@@ -794,7 +794,7 @@ fn empty_bytes_and_empty_labels_count_as_not_given() {
     let live = json!({"conversion": {"webhook": {"clientConfig": {"url": "u"}}}});
     assert_eq!(changes_of_spec(kind, spec, live), [""; 0]);
     let text = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: a, labels: {}}\nspec: {template: {metadata: {labels: {a: b}}}}\n";
-    let mut job = manifests::yaml::values(text).unwrap().remove(0);
+    let mut job = yaml::values(text).unwrap().remove(0);
     job["metadata"]["labels"] = json!({"a": "b"});
     assert_eq!(changes(text, job), [""; 0]);
 }

@@ -290,7 +290,7 @@ fn a_component_beside_the_path_is_patched_instead_of_edited() {
         .with("apps/staging/c.yaml", &config("c", "k: one"))
         .with("apps/part/kustomization.yaml", component)
         .with("apps/part/b.yaml", &config("b", "k: one"));
-    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    repo.policy.kustomize.patches = kustomize::PatchMode::Author;
 
     let outcome = change(&mut repo, &config("b", "k: one"), &config("b", "k: two"));
     assert!(!outcome.is_empty(), "{:?}", outcome.decisions);

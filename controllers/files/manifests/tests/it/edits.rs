@@ -2,8 +2,6 @@
 
 #![allow(clippy::unwrap_used, reason = "helpers of a test fail the test")]
 
-use manifests::yaml;
-
 /// Edits the first document to have the value `wanted`.
 fn edit(before: &str, wanted: &str) -> String {
     let wanted = yaml::values(wanted).unwrap().remove(0);

@@ -1,8 +1,8 @@
 //! YAML that must be rejected, must not be edited, or could exhaust the parser's resources.
 #![allow(clippy::unwrap_used, reason = "a test reports a failure by panicking")]
 
-use manifests::yaml::{self, EditError};
 use serde_json::json;
+use yaml::{self, EditError};
 
 #[test]
 fn yaml_that_kubernetes_rejects_is_rejected() {

@@ -225,7 +225,7 @@ fn json_stays_json_whatever_is_written_into_it() {
     for mut repo in folders("apps/w.json", text.as_bytes()) {
         repo.mirror(live);
         let written: Value = serde_json::from_str(repo.text("apps/w.json")).unwrap();
-        assert_eq!(written, manifests::yaml::values(live).unwrap()[0]);
+        assert_eq!(written, yaml::values(live).unwrap()[0]);
     }
 }
 

@@ -49,7 +49,7 @@ impl Site {
             .with("apps/web/staging/kustomization.yaml", RESOURCES)
             .with(OVERLAY, RESOURCES)
             .with(LIST, "resources:\n- ../web/production\n");
-        repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+        repo.policy.kustomize.patches = kustomize::PatchMode::Author;
         Arc::make_mut(&mut repo.policy.capture).edits_only = true;
         cover(&mut repo, &["apps/cluster"], |_| ());
         let live = WEB.to_owned();
@@ -128,7 +128,7 @@ fn an_automated_image_of_a_shared_base_is_refused_for_its_automation() {
 #[test]
 fn overrides_of_earlier_releases_are_edited_where_they_are() {
     let mut site = Site::new();
-    let header = manifests::kustomize::change::PATCH_HEADER;
+    let header = kustomize::change::PATCH_HEADER;
     let patch = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: web\n  namespace: demo\nspec:\n  template:\n    \
         spec:\n      containers:\n        - name: app\n          env:\n            - name: OLD\n              value: one\n";
     site.repo.put(
@@ -198,8 +198,8 @@ fn a_new_variable_and_a_new_volume_stay_last() {
     );
 
     let root = model::FolderPath::new("apps/cluster").unwrap();
-    let render = manifests::kustomize::build(site.repo.files.tree(), &root).unwrap();
-    let live = manifests::yaml::values(&site.live).unwrap().remove(0);
+    let render = kustomize::build(site.repo.files.tree(), &root).unwrap();
+    let live = yaml::values(&site.live).unwrap().remove(0);
     assert_eq!(render.objects[0].node.to_value(), live);
 }
 

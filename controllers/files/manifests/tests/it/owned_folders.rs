@@ -125,7 +125,7 @@ fn a_text_is_merged_by_line_and_the_live_one_wins_a_conflict() {
         let mut repo = edits_only().with("apps/a.yaml", &text("A\nb\nc\n"));
         let change = event(edit(&repo, &text("a\nb\nc\n"), &text(live)));
         assert_eq!(repo.apply(&change).text_conflicts.len(), conflicts);
-        let written = manifests::yaml::values(repo.text("apps/a.yaml")).unwrap();
+        let written = yaml::values(repo.text("apps/a.yaml")).unwrap();
         assert_eq!(written[0]["data"]["k"], merged);
     }
 }

@@ -9,7 +9,7 @@
 use std::sync::Arc;
 
 use manifests::plan::{FileContent, Intent, Mode, Outcome, Policy, PruneMode};
-use manifests::{Decision, Folder, TypeCatalog, yaml};
+use manifests::{Decision, Folder, TypeCatalog};
 use model::sanitize::sanitize;
 use model::{
     Collection, DesiredObject, FilesInMemory, FolderPath, LiveObject, Namespace, ObjectName,

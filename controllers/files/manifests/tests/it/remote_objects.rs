@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 use manifests::plan::{UnseenCommit, UnseenCommits};
 use manifests::{Decision, Intent, Outcome};
 use model::applier_build::Overrides;
@@ -73,7 +73,7 @@ fn deployed(repo: &TestRepo, remote: &str) -> Value {
     let mut repo = repo.clone().with("base/addon.yaml", remote);
     repo.put("base/kustomization.yaml", "resources:\n- addon.yaml\n");
     let root = FolderPath::new("production").unwrap();
-    let render = manifests::kustomize::build(repo.files.tree(), &root).unwrap();
+    let render = kustomize::build(repo.files.tree(), &root).unwrap();
     render.objects[0].node.to_value()
 }
 
@@ -129,10 +129,7 @@ fn later_edits_join_the_patch() {
         assert!(!outcome.edits.is_empty(), "{new}: {:?}", outcome.decisions);
         live = after;
     }
-    assert_eq!(
-        deployed(&repo, ADDON),
-        manifests::yaml::values(&live).unwrap()[0]
-    );
+    assert_eq!(deployed(&repo, ADDON), yaml::values(&live).unwrap()[0]);
     assert_eq!(repo.text(OVERLAY).matches("target:").count(), 1);
 }
 

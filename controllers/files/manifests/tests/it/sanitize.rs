@@ -5,7 +5,6 @@
 use std::sync::Arc;
 
 use manifests::folder::built_in_types;
-use manifests::yaml;
 use model::sanitize::sanitize;
 use model::{LiveObject, Sensitivity};
 use serde_json::Value;

@@ -6,7 +6,6 @@
     reason = "helpers of a test fail the test"
 )]
 
-use manifests::yaml;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use serde_json::{Map, Value};

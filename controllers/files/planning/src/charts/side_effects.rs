@@ -128,7 +128,7 @@ impl<'c, 'p> OtherObjects<'c, 'p> {
             let wanted = wanted_whole(manifest, live, defaults);
             let [rendered, live] =
                 [manifest, &wanted].map(|state| effect.field.get(state).unwrap_or(&Value::Null));
-            manifests::yaml::same(rendered, live)
+            yaml::same(rendered, live)
         };
 
         Ok(match self.read(&served, &id)? {

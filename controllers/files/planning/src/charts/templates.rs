@@ -3,7 +3,7 @@
 use helm::carrier::{Release, Stop, Workspace, Written};
 use helm::search::{FieldOutcome, Found, Verdict, manifests};
 use helm::{Program, RenderRequest, post_render};
-use manifests::kustomize::overlay::Overlay;
+use kustomize::overlay::Overlay;
 use manifests::plan::wanted_whole;
 use model::fields::copy_fields;
 use model::{FileTree, IssueKind};

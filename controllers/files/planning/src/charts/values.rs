@@ -3,7 +3,7 @@
 use helm::carrier::{HiddenValues, Settings, Stop, Workspace, Written, releases};
 use helm::search::{Answers, FieldOutcome, Request, Verdict, dotted};
 use helm::{Failure, Program};
-use manifests::kustomize::overlay::Overlay;
+use kustomize::overlay::Overlay;
 use manifests::text_check::passwords;
 use manifests::{FileContent, FileEdit, Mode, Outcome, Policy};
 use model::{IssueKind, ReadError, Refusal};

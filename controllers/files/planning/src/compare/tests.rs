@@ -31,7 +31,7 @@ fn commit(data: &Value) -> FilesInMemory {
     let mut files = FilesInMemory::default();
     files.put(
         &path(),
-        manifests::yaml::canonical(config_map(data).as_object().unwrap()).into_bytes(),
+        yaml::canonical(config_map(data).as_object().unwrap()).into_bytes(),
     );
     files
 }
@@ -190,7 +190,7 @@ fn planned(outcome: &Outcome) -> Planned {
         .find(|it| it.path.as_str().ends_with("web.yaml"));
     let data = edit.map(|edit| match &edit.content {
         FileContent::Plain(bytes) => {
-            manifests::yaml::values(str::from_utf8(bytes).unwrap()).unwrap()[0]["data"].clone()
+            yaml::values(str::from_utf8(bytes).unwrap()).unwrap()[0]["data"].clone()
         }
         FileContent::Encrypted(_) | FileContent::Removed => Value::Null,
     });

@@ -233,7 +233,7 @@ impl Rendering {
 
 fn is_same(one: Option<&Value>, other: Option<&Value>) -> bool {
     match (one, other) {
-        (Some(one), Some(other)) => manifests::yaml::same(one, other),
+        (Some(one), Some(other)) => yaml::same(one, other),
         (one, other) => one.is_none() && other.is_none(),
     }
 }

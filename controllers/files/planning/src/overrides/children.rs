@@ -6,9 +6,8 @@ use std::sync::Arc;
 
 use deployed::{Given, Readers, name_of};
 use helm::carrier::Routed;
-use manifests::kustomize::Render;
-use manifests::kustomize::change::marker::has_mark;
-use manifests::yaml;
+use kustomize::Render;
+use kustomize::change::marker::has_mark;
 use model::{FileTree, ReadError, RepoPath};
 use routes::{Route, Stop};
 use serde_json::Value;

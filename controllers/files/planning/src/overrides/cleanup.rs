@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use manifests::kustomize::overlay::Overlay;
-use manifests::kustomize::{Cache, Render};
+use kustomize::overlay::Overlay;
+use kustomize::{Cache, Render};
 use manifests::{Folder, Mode};
 use model::overrides::OverrideState;
 use model::{FolderPath, ReadError, RepoPath};
@@ -196,7 +196,7 @@ fn is_allowed(
 
 fn others_stay(before: &Folder, after: &Folder, deployment: &Deployment<'_>) -> bool {
     let renders: BTreeMap<&FolderPath, &Render> = after.renders().collect();
-    let is_member = |object: &manifests::kustomize::Rendered| {
+    let is_member = |object: &kustomize::Rendered| {
         let mut members = deployment.members.iter();
         members.any(|it| it.kind == object.id.kind && it.name == object.id.name)
     };

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use helm::Program;
 use helm::carrier::{Release, ValuesField};
-use manifests::kustomize::node::Node;
-use manifests::kustomize::{self, BuildError, Cache, Render, Rendered, stem_of};
-use manifests::{Folder, yaml};
+use kustomize::node::Node;
+use kustomize::{self, BuildError, Cache, Render, Rendered, stem_of};
+use manifests::Folder;
 use model::{ApplierOwner, FileTree, FolderPath, ReadError, RepoPath, ResourceId};
 use routes::PostRenderers;
 use serde_json::Value;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use manifests::kustomize::merge_keys;
-use manifests::yaml::{self, Step};
+use kustomize::merge_keys;
 use serde_json::Value;
+use yaml::{self, Step};
 
 /// The keys of a container's image, of its parts in Helm values, and of the version of a chart.
 const VERSION_KEYS: [&str; 4] = ["image", "tag", "version", "targetrevision"];

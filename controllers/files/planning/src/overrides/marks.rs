@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use manifests::kustomize::FILE_NAMES;
-use manifests::kustomize::change::marker::{IDENTITY, MARKER, split_record};
-use manifests::kustomize::change::{ALIAS_DOMAIN, PATCH_COMMENTS, PATCH_HEADER};
+use kustomize::FILE_NAMES;
+use kustomize::change::marker::{IDENTITY, MARKER, split_record};
+use kustomize::change::{ALIAS_DOMAIN, PATCH_COMMENTS, PATCH_HEADER};
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 

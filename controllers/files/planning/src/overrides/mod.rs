@@ -34,7 +34,7 @@ mod trial;
 
 use std::collections::BTreeSet;
 
-use manifests::kustomize::{self, Cache};
+use kustomize::{self, Cache};
 use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
 
 pub(crate) use annotate::annotate;

@@ -5,7 +5,6 @@
 
 use std::ops::RangeInclusive;
 
-use manifests::yaml;
 use serde_json::Value;
 
 /// The keys and list items of a text, in the order of their lines.

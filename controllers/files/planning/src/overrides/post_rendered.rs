@@ -2,7 +2,7 @@
 
 use helm::carrier::Release;
 use helm::{Program, post_renderer_input};
-use manifests::kustomize::Render;
+use kustomize::Render;
 use model::FileTree;
 use routes::PostRenderers;
 use serde_json::Value;

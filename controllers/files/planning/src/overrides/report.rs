@@ -1,6 +1,6 @@
 //! Describes an override for people, once for each object that it is about.
 
-use manifests::kustomize::FILE_NAMES;
+use kustomize::FILE_NAMES;
 use model::overrides::{Lines, Override};
 
 use super::deployment::Deployment;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use deployed::{Access, Permission, Readers};
 use helm::Program;
 use helm::carrier::{Release, Routed, Settings, Workspace, releases};
-use manifests::kustomize::{Cache, FILE_NAMES};
+use kustomize::{Cache, FILE_NAMES};
 use manifests::{Folder, Policy};
 use model::{ApplierOwner, FileTree, ReadError, RepoPath, wildcard};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use manifests::kustomize::{Cache, lapsing};
+use kustomize::{Cache, lapsing};
 use model::overrides::OverrideState;
 use model::{ReadError, RepoPath};
 

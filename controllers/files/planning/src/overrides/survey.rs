@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifests::kustomize::Cache;
-use manifests::kustomize::change::marker::has_record;
+use kustomize::Cache;
+use kustomize::change::marker::has_record;
 use model::overrides::{Override, OverrideState};
 use model::{Files, ReadError, RepoPath};
 

@@ -1,7 +1,7 @@
 //! Learns what lines do by rendering the deployment without them, or with other values.
 
-use manifests::kustomize::Cache;
-use manifests::kustomize::overlay::Overlay;
+use kustomize::Cache;
+use kustomize::overlay::Overlay;
 use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 

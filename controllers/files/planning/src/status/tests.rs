@@ -48,7 +48,7 @@ fn commit(data: &Value) -> FilesInMemory {
     if !data.is_null() {
         files.put(
             &path(),
-            manifests::yaml::canonical(config_map(data).as_object().unwrap()).into_bytes(),
+            yaml::canonical(config_map(data).as_object().unwrap()).into_bytes(),
         );
     }
     files

@@ -10,7 +10,7 @@ const AUTOSCALER: &str = "apiVersion: autoscaling/v2\nkind: HorizontalPodAutosca
                           spec: {scaleTargetRef: {kind: Deployment, name: web}}\n";
 
 fn autoscaler() -> DesiredObject {
-    let value = manifests::yaml::values(AUTOSCALER).unwrap()[0]
+    let value = yaml::values(AUTOSCALER).unwrap()[0]
         .as_object()
         .unwrap()
         .clone();

@@ -46,5 +46,5 @@ proptest! {
 }
 
 fn same(a: &Map<String, Value>, b: &Map<String, Value>) -> bool {
-    manifests::yaml::same(&Value::Object(a.clone()), &Value::Object(b.clone()))
+    yaml::same(&Value::Object(a.clone()), &Value::Object(b.clone()))
 }

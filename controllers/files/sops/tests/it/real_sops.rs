@@ -54,10 +54,7 @@ fn assert_same(found: &Map<String, Value>, expected: &Map<String, Value>) {
         Value::Object(found.clone()),
         Value::Object(expected.clone()),
     );
-    assert!(
-        manifests::yaml::same(&found, &expected),
-        "{found:#}\n{expected:#}"
-    );
+    assert!(yaml::same(&found, &expected), "{found:#}\n{expected:#}");
 }
 
 fn with(object: &Map<String, Value>, pointer: &str, value: Value) -> Map<String, Value> {
@@ -403,7 +400,7 @@ proptest! {
         assert_eq!(opened.is_ok(), sops.succeeds(&["decrypt", "sealed.yaml"]), "{text}");
         if let Ok(opened) = opened {
             let opened = opened.plaintext().expose();
-            assert!(manifests::yaml::same(&opened["clear"], &opened["data"]), "{text}");
+            assert!(yaml::same(&opened["clear"], &opened["data"]), "{text}");
         }
     }
 }

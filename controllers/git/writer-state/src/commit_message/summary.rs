@@ -96,7 +96,7 @@ pub(crate) fn field_parts(field: &FieldChange, quoted: fn(&str) -> String) -> Ve
 
 /// Returns the name of an object, without the content hash of a generated ConfigMap.
 fn short_name(id: &ResourceId) -> &str {
-    let stem = manifests::kustomize::stem_of(id.name.as_str());
+    let stem = kustomize::stem_of(id.name.as_str());
     stem.filter(|_| &*id.type_id.resource == "configmaps")
         .unwrap_or(id.name.as_str())
 }

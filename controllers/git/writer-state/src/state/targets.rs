@@ -515,7 +515,7 @@ mod tests {
             serialize_namespace: None,
             source_namespaces: BTreeSet::new(),
             placement: manifests::Placement::default(),
-            kustomize: manifests::kustomize::WriteOptions::default(),
+            kustomize: kustomize::WriteOptions::default(),
             cluster: String::new(),
             wording: crate::commit_message::MessageTemplates::default(),
             encryption: encryption.map(str::to_owned),

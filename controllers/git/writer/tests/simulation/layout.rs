@@ -46,7 +46,7 @@ impl Layout {
             Self::Overlay => add_overlay(&mut files, objects),
             Self::Helm => files.extend([(RELEASE.to_owned(), chart::release(objects))]),
         }
-        let text = |document: Value| manifests::yaml::canonical(document.as_object().unwrap());
+        let text = |document: Value| yaml::canonical(document.as_object().unwrap());
         files
             .into_iter()
             .map(|(path, document)| (path, text(document)))
@@ -68,7 +68,7 @@ impl Layout {
             objects.insert(id.name.to_string(), data_of(&document));
         }
         if self == Self::Helm {
-            let release = manifests::yaml::values(&files[RELEASE]).unwrap().remove(0);
+            let release = yaml::values(&files[RELEASE]).unwrap().remove(0);
             objects.remove(chart::NAME);
             objects.extend(chart::render(&release["spec"]["values"]));
         }

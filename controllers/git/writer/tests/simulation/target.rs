@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use kustomize::{PatchMode, WriteOptions};
 use manifests::TypeCatalog;
-use manifests::kustomize::{PatchMode, WriteOptions};
 use model::applier_build::{ApplierBuild, FileSelection, Naming, Overrides};
 use model::{
     ApplierKind, ApplierOwner, Capture, ClaimKey, Collection, FolderPath, GitBranchKey, Namespace,

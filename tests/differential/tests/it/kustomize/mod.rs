@@ -18,9 +18,9 @@ use differential::kustomize::oracle::{Answer, Oracle, Version};
 use differential::kustomize::patched::patched;
 use differential::kustomize::tally::{Accepted, Tally, are_equal};
 use differential::kustomize::{matrix, ours};
-use manifests::kustomize::generator::edit::{env_with_value, literal_with_value};
-use manifests::kustomize::generator::{GeneratorOptions, generate};
-use manifests::kustomize::node::{Content, Node, Supplier};
+use kustomize::generator::edit::{env_with_value, literal_with_value};
+use kustomize::generator::{GeneratorOptions, generate};
+use kustomize::node::{Content, Node, Supplier};
 use serde_json::Value;
 
 /// Reasons for refusing patches that kustomize merges into an unintended result.

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use e2e::api::Api;
+use manifests::Decision;
 use manifests::plan::{Defaults, FileContent};
-use manifests::{Decision, yaml};
 use model::ServedType;
 use serde_json::{Value, json};
 use testkit::ControlPlane;

@@ -3,7 +3,7 @@ use std::fs;
 use std::sync::Arc;
 
 use manifests::plan::Defaults;
-use manifests::{Decision, Folder, Intent, Mode, Outcome, Policy, TypeCatalog, plan, yaml};
+use manifests::{Decision, Folder, Intent, Mode, Outcome, Policy, TypeCatalog, plan};
 use model::sanitize::sanitize;
 use model::{FilesInMemory, FolderPath, LiveObject, RepoPath, ServedType, TypeId};
 use serde_json::Value;

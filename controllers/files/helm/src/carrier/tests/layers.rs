@@ -107,7 +107,7 @@ fn an_unnamed_file_beside_the_last_one_makes_a_lower_one_common() {
     ] {
         let live = application("web", &format!("/{lower}, /prod/values-a.yaml"));
         let mut setup = at_root();
-        setup.settings.cluster_objects = manifests::yaml::values(&live).unwrap();
+        setup.settings.cluster_objects = yaml::values(&live).unwrap();
         let files = [
             (lower, TAG),
             ("prod/values-a.yaml", SIZE),
@@ -121,8 +121,7 @@ fn an_unnamed_file_beside_the_last_one_makes_a_lower_one_common() {
 #[test]
 fn a_lower_file_is_common_if_generated_applications_may_read_it() {
     let web = application("web", "/prod/common.yaml, /prod/own.yaml");
-    let template =
-        &manifests::yaml::values(&application("preview", "/prod/common.yaml")).unwrap()[0];
+    let template = &yaml::values(&application("preview", "/prod/common.yaml")).unwrap()[0];
     let spec = json!({"generators": [{"clusters": {}}], "template": template});
     let set = json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "ApplicationSet", "metadata": {"name": "previews"}, "spec": spec}).to_string();
     for sign in [
@@ -263,7 +262,7 @@ fn a_file_that_generated_applications_share_needs_consent() {
             edits_shared_files,
             shared_values: &["prod/values.yaml"],
             settings: Settings {
-                cluster_objects: manifests::yaml::values(&live).unwrap(),
+                cluster_objects: yaml::values(&live).unwrap(),
                 ..Settings::default()
             },
             ..Setup::default()

@@ -1,5 +1,5 @@
+use kustomize::PatchMode;
 use manifests::folder::built_in_types;
-use manifests::kustomize::PatchMode;
 use manifests::{Mode, Policy, TypeCatalog};
 use model::{FilesInMemory, FolderPath, Sensitivity};
 use serde_json::json;
@@ -329,12 +329,7 @@ fn a_live_parameter_is_hidden_even_if_git_has_its_value_and_is_no_argument() {
     let live = format!("{APPLICATION}{WITH_FILE}      parameters: [{{name: tag, value: v1}}]\n");
     let like = Release::new("", "web", ChartSource::Unknown(String::new()));
 
-    let found = of_application(
-        &manifests::yaml::values(&live).unwrap()[0],
-        &like,
-        files.tree(),
-    )
-    .unwrap();
+    let found = of_application(&yaml::values(&live).unwrap()[0], &like, files.tree()).unwrap();
     assert_eq!(found[0].hidden, json!({"tag": "v1"}));
     assert_eq!(found[0].values(false).arguments().count(), 0);
 }

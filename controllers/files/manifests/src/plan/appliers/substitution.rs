@@ -12,8 +12,8 @@ use crate::plan::outcome::Decision;
 use crate::plan::pass::Pass;
 use crate::plan::wanted::without_namespace;
 use crate::plan::{Policy, RenderedFolder, encryption::sensitive, refuse};
-use crate::yaml::{self, NodePath, Way};
 use kustomize::fidelity::{divergences, keep_tokens};
+use yaml::{self, NodePath, Way};
 
 impl Pass<'_, '_> {
     /// Returns a field in which a write would add a token, which the applier would then replace.

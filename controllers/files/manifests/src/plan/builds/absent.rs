@@ -13,7 +13,6 @@ use crate::plan::outcome::{Decision, FileContent};
 use crate::plan::pass::Pass;
 use crate::plan::refuse;
 use crate::plan::settle::normalizer;
-use crate::yaml;
 use kustomize::change::{DesiredChange, ObjectKey};
 use kustomize::fidelity::divergences;
 use kustomize::overlay::Overlay;

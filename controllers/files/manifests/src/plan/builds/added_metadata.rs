@@ -10,10 +10,10 @@ use model::{Edit, FileEntry, FileTree};
 use serde_json::{Map, Value};
 
 use crate::folder::Document;
-use crate::yaml::{NodePath, Step};
 use kustomize::Rendered;
 use kustomize::node::{Content, Node, Supplier};
 use yaml::encoding;
+use yaml::{NodePath, Step};
 
 /// The `metadata:` line of a document whose object was created without the added metadata.
 const CREATED_WITHOUT: &str =

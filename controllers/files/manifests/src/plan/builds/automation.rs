@@ -128,7 +128,7 @@ impl Pass<'_, '_> {
 
 /// Returns a kustomization without the version in each entry of ours that skips releases; `None` if it has none.
 fn widen_entries(text: &str) -> Option<String> {
-    let document = crate::yaml::values(text).ok()?.into_iter().next()?;
+    let document = yaml::values(text).ok()?.into_iter().next()?;
     let mut widened = text.to_owned();
     for entry in document["images"].as_array()? {
         let (Some(name), Some(tag)) = (entry["name"].as_str(), entry["newTag"].as_str()) else {

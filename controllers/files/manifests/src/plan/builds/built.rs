@@ -18,12 +18,12 @@ use crate::plan::refuse;
 use crate::plan::settle::normalizer;
 use crate::plan::unwritten::Comparison;
 use crate::plan::wanted::{comparable_in, scaled, wanted, without_namespace};
-use crate::yaml::{self, NodePath};
 use kustomize::change::{DesiredChange, ObjectKey, change_render};
 use kustomize::fidelity::{divergences, has_tokens, keep_known, keep_rendered};
 use kustomize::overlay::Overlay;
 use kustomize::supplier::supplier;
 use kustomize::{BuildError, Render, Rendered};
+use yaml::{self, NodePath};
 
 /// Changed and deleted files.
 pub(in crate::plan) type Changes = BTreeMap<RepoPath, Option<Vec<u8>>>;

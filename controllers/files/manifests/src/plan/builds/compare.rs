@@ -11,9 +11,9 @@ use crate::folder::AcceptedFolder;
 use crate::plan::explain::first_gap;
 use crate::plan::policy::Policy;
 use crate::plan::wanted::{comparable_built, without_namespace};
-use crate::yaml::NodePath;
 use kustomize::fidelity::keep_derived;
 use kustomize::{Render, Rendered};
+use yaml::NodePath;
 
 /// The expected changes to the builds.
 #[derive(Default)]

@@ -5,7 +5,6 @@ use model::{Edit, ResourceId};
 use crate::plan::outcome::Decision;
 use crate::plan::pass::Pass;
 use crate::plan::refuse;
-use crate::yaml;
 
 impl Pass<'_, '_> {
     /// Refuses any change of an object whose build is not known.

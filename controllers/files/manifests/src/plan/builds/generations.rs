@@ -22,7 +22,6 @@ use crate::plan::outcome::{Decision, FileContent, FileEdit, ObjectDecision, Outc
 use crate::plan::policy::Policy;
 use crate::plan::refuse;
 use crate::plan::wanted::comparable_built;
-use crate::yaml;
 use kustomize::overlay::Overlay;
 use kustomize::{BuildError, Cache, Rendered, build_with};
 

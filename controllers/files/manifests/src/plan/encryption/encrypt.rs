@@ -23,7 +23,6 @@ use crate::plan::edits::Addition;
 use crate::plan::outcome::EncryptReason;
 use crate::plan::unwritten::Comparison;
 use crate::plan::wanted::without_namespace;
-use crate::yaml;
 use kustomize::fidelity::keep_tokens;
 
 /// A target's encryption recipients and keys.

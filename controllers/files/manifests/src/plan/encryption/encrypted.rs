@@ -19,12 +19,12 @@ use crate::plan::outcome::{Decision, EncryptReason, EncryptedObject, FileContent
 use crate::plan::pass::{Pass, is_refused};
 use crate::plan::refuse;
 use crate::plan::texts::OpenFile;
-use crate::yaml::{self, NodePath};
 use kustomize::change::supplied;
 use kustomize::fidelity::keep_rendered;
 use kustomize::supplier::{Supply, SupplyKind, additions};
 use kustomize::{Render, Rendered};
 use yaml::encoding;
+use yaml::{self, NodePath};
 
 impl Pass<'_, '_> {
     /// Compares a sensitive object with its encrypted document, and encrypts it again where they differ.

@@ -11,8 +11,8 @@ use crate::plan::builds::built::Changes;
 use crate::plan::pass::Pass;
 use crate::plan::wanted::wanted;
 use crate::plan::{encryption::sensitive, refuse};
-use crate::yaml::{self, NodePath};
 use kustomize::{Rendered, TAKEN_OUT};
+use yaml::{self, NodePath};
 
 /// What of the metadata follows the live object.
 const LIVE_METADATA: [&str; 2] = ["labels", "annotations"];

@@ -7,8 +7,8 @@ use serde_json::{Map, Value};
 
 use crate::plan::defaults::Defaults;
 use crate::plan::wanted::{keep, wanted, wanted_whole};
-use crate::yaml::{self, NodePath, Step};
 use kustomize::fidelity::divergences;
+use yaml::{self, NodePath, Step};
 
 /// The location of a token that the live object lacks. It has no value, so none can leak.
 pub(in crate::plan) struct Token {

@@ -13,11 +13,11 @@ use super::{
     Explanation, Fix, PlanContext, Supplier, SupplierKind, has_substituted, has_withheld_password,
 };
 use crate::folder::{AcceptedFolder, Made};
-use crate::yaml::{self, Step};
 use kustomize::change::way_in;
 use kustomize::fidelity::divergences;
 use kustomize::node::PieceSource;
 use kustomize::supplier::{Supply, SupplyKind, supplier};
+use yaml::{self, Step};
 
 /// Explains the refusal of an object that a build renders.
 pub(super) fn explain_made(

@@ -5,8 +5,8 @@ use std::fmt;
 use model::RepoPath;
 use serde_json::Value;
 
-use crate::yaml::{self, NodePath, Way};
 use kustomize::fidelity::Divergence;
+use yaml::{self, NodePath, Way};
 
 /// One field that a refusal is about.
 #[derive(Debug, Clone, PartialEq)]

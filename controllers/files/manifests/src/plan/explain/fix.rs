@@ -18,7 +18,6 @@ use super::trial::{Goal, Proposal, Trial};
 use super::{Case, Change, Fix, PlanContext};
 use crate::folder::{AcceptedFolder, Document};
 use crate::placement::{Template, TypeKey};
-use crate::yaml;
 use model::ignore;
 
 /// Paths that are each free for one object of a type, the plainest first.

@@ -31,13 +31,13 @@ use super::texts::{OpenFile, Texts};
 use super::wanted::comparable;
 use crate::folder::{AcceptedFolder, Document, Folder};
 use crate::text_check::passwords;
-use crate::yaml::NodePath;
 pub(super) use difference::first_gap;
 pub use difference::{Difference, ShownValue};
 use difference::{Gap, gaps};
 use fix::Fixes;
 use kustomize::fidelity::divergences;
 use kustomize::supplier::SupplyKind;
+use yaml::NodePath;
 
 /// The explanations of a plan's refusals. Empty unless the mode is `Explain`.
 #[derive(Debug, Clone, Default, PartialEq)]

@@ -5,8 +5,8 @@ use std::iter::once_with;
 use serde_json::Value;
 
 use super::{Case, other_version};
-use crate::yaml::{self, NodePath, RepairKind, Step};
 use kustomize::fidelity::divergences;
+use yaml::{self, NodePath, RepairKind, Step};
 
 /// A proposed file content, with a description of the change.
 pub(super) struct Candidate {

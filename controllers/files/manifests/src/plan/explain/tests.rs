@@ -223,7 +223,7 @@ fn explanations_withhold_sensitive_values() {
             "metadata": {"name": "s", "namespace": "team-a"}, "data": {"password": value},
         })
     };
-    let text = crate::yaml::canonical(secret("b2xk").as_object().unwrap());
+    let text = yaml::canonical(secret("b2xk").as_object().unwrap());
     let files = files(&[("live/s.yaml", &text)]);
     let summary = explained(&files, &object(secret("bmV3")), &policy());
     assert_eq!(summary.differences, ["- at 1: (withheld) is (withheld)"]);

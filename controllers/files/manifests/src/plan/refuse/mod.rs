@@ -11,10 +11,10 @@ use model::{
 };
 
 use crate::folder::{AcceptedFolder, Document, Shadow, most};
-use crate::yaml::{EditError, NodePath};
 pub(crate) use builds::*;
 use kustomize::fidelity::Divergence;
 pub(crate) use omitted::*;
+use yaml::{EditError, NodePath};
 
 /// The object has no document, unless it is in the file of this report.
 pub(crate) fn unreadable_file(id: &ResourceId, file: Refusal) -> Refusal {

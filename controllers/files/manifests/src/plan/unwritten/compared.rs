@@ -12,7 +12,6 @@ use crate::field_changes::FieldChanges;
 use crate::folder::Digest;
 use crate::plan::encryption::sensitive::is_ciphertext;
 use crate::plan::{Policy, as_stored};
-use crate::yaml;
 
 /// The most fields that are named for one object.
 const MAX_FIELDS: usize = 10;

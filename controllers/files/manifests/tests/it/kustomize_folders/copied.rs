@@ -80,7 +80,7 @@ fn a_value_that_is_copied_from_a_secret_is_never_written_or_shown() {
         repo.text(ROOT)
     );
     repo.put(ROOT, &root);
-    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    repo.policy.kustomize.patches = kustomize::PatchMode::Author;
     repo.refused(&config("b", "b3RoZXI="));
     let shown = shown(&mut repo, &config("b", "b3RoZXI="));
     assert!(

@@ -1,6 +1,6 @@
 //! Generated objects whose name has a content hash, while the cluster has other hashes than the build.
 
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 use manifests::plan::{LiveGenerations, Omission, with_live_generations};
 use manifests::{Decision, Intent, Mode, Outcome, PruneMode};
 use model::{IssueKind, TypeId};

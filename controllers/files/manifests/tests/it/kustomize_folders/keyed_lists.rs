@@ -1,6 +1,6 @@
 //! Overrides of items in lists with a merge key.
 
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 use serde_json::{Value, json};
 
 use super::{ROOT, rendered};
@@ -17,7 +17,7 @@ fn deployment(variables: &str) -> String {
     let pod = json!({"initContainers": [{"name": "first", "image": "a:1"}, {"name": "second", "image": "b:1", "env": env}]});
     let metadata = json!({"name": "web", "namespace": "demo"});
     let object = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {"template": {"spec": pod}}});
-    manifests::yaml::canonical(object.as_object().unwrap())
+    yaml::canonical(object.as_object().unwrap())
 }
 
 fn overlay(variables: &str) -> TestRepo {
@@ -45,7 +45,7 @@ fn a_variable_is_patched_by_name_and_survives_a_new_one_in_the_base() {
             .with("base/web.yaml", &deployment("N=n A=a B=b C=c"));
         assert_eq!(
             rendered(&later),
-            manifests::yaml::values(&deployment(after_base_change)).unwrap(),
+            yaml::values(&deployment(after_base_change)).unwrap(),
             "{live}"
         );
         repo.mirror(&deployment("A=a B=b C=c"));
@@ -72,7 +72,7 @@ fn a_variable_with_a_reference_stays_behind_whatever_the_base_has_later() {
         let later = repo.with("base/web.yaml", &deployment("N=n A=$(N) B=b C=c"));
         assert_eq!(
             rendered(&later),
-            manifests::yaml::values(&deployment(after_base_change)).unwrap()
+            yaml::values(&deployment(after_base_change)).unwrap()
         );
     }
 }
@@ -87,7 +87,7 @@ fn appended_variables_take_their_dependants_along_and_may_move_to_the_base() {
     );
     assert_eq!(
         rendered(&later),
-        manifests::yaml::values(&deployment("L=new N=n H=h U=x$(H) V=$(U) W=$(H)")).unwrap()
+        yaml::values(&deployment("L=new N=n H=h U=x$(H) V=$(U) W=$(H)")).unwrap()
     );
 }
 

@@ -65,7 +65,7 @@ fn bare(name: &str, value: &str) -> String {
 
 /// Returns the rendered objects of the folder.
 fn rendered(repo: &TestRepo) -> Vec<serde_json::Value> {
-    let render = manifests::kustomize::build(repo.files.tree(), &repo.policy.folder).unwrap();
+    let render = kustomize::build(repo.files.tree(), &repo.policy.folder).unwrap();
     render
         .objects
         .iter()

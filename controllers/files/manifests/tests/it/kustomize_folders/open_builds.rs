@@ -58,7 +58,7 @@ fn no_patch_is_added_that_may_match_a_renamed_remote_object() {
             "vendor/kustomization.yaml",
             &format!("namePrefix: v-\n{remote}"),
         );
-    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    repo.policy.kustomize.patches = kustomize::PatchMode::Author;
     let refusal = repo.refused(&config("c", "z"));
     assert!(refusal.message.contains("namePrefix"), "{refusal}");
 
@@ -174,7 +174,7 @@ fn a_patch_target_without_a_namespace_may_reach_a_remote_object() {
         ))
         .with("apps/web.yaml", &web(1, "nginx:1.0"))
         .with("apps/p.yaml", "- op: replace\n  path: /spec/replicas\n  value: 2\n");
-        repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+        repo.policy.kustomize.patches = kustomize::PatchMode::Author;
         repo
     };
     let live = web(3, "nginx:1.0");
@@ -207,7 +207,7 @@ fn beside_a_remote_file_only_a_patch_for_the_current_name_is_edited() {
             "namePrefix: b-\nresources: [c.yaml]\n",
         )
         .with("base/c.yaml", &bare("c", "x"));
-        repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+        repo.policy.kustomize.patches = kustomize::PatchMode::Author;
         repo
     };
     let patched = |name: &str| {

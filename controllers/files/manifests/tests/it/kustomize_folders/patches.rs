@@ -1,6 +1,6 @@
 //! Values that patches supply, and patches that override a base.
 
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 
 use super::{ROOT, WEB, bare, config, web};
 use crate::support::{TestRepo, changed_lines};
@@ -189,7 +189,7 @@ fn a_short_unkeyed_list_is_replaced_with_its_tokens_and_supersedes_our_operation
     repo.policy.kustomize.keep_substitutions = true;
 
     repo.mirror(&with_args(&web(1, "nginx:1.0"), "--key=hunter2, b, c"));
-    let patch = &manifests::yaml::values(repo.text("apps/deployment-web-patch.yaml")).unwrap()[0];
+    let patch = &yaml::values(repo.text("apps/deployment-web-patch.yaml")).unwrap()[0];
     assert_eq!(
         patch["spec"]["template"]["spec"]["containers"][0]["args"],
         serde_json::json!(["--key=${KEY}", "b", "c"])

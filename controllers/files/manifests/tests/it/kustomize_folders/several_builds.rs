@@ -104,7 +104,7 @@ fn an_overlay_overrides_a_base_that_another_one_reads() {
             "apps/b/kustomization.yaml",
             "namespace: dev\nresources:\n- ../base\n",
         );
-    start.policy.kustomize.patches = manifests::kustomize::PatchMode::Author;
+    start.policy.kustomize.patches = kustomize::PatchMode::Author;
     for intent in [start.upsert(&config("c", "z")), removal("c")] {
         let mut repo = start.clone();
         let edits = repo.apply(&[intent]).edits;

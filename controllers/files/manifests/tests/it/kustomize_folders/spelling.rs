@@ -154,7 +154,7 @@ fn a_value_in_a_quoted_inline_patch_without_an_api_version_is_edited() {
     let mut repo = folder(&format!(
         "namespace: demo\nResources: [web.yaml, all.yaml]\npatches:\n{patch}\n"
     ));
-    repo.policy.kustomize.patches = manifests::kustomize::PatchMode::Edit;
+    repo.policy.kustomize.patches = kustomize::PatchMode::Edit;
     let changed = repo.mirror(&config("a", "two"));
     assert_eq!(
         changed,

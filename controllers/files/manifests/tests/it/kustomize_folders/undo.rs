@@ -1,6 +1,6 @@
 //! Overrides that we add go when the live change is undone; a person's stay.
 
-use manifests::kustomize::PatchMode;
+use kustomize::PatchMode;
 
 use super::{ROOT, WEB, config, web};
 use crate::support::{TestRepo, changed_lines};

@@ -501,7 +501,7 @@ fn opened(repo: &TestRepo, key: &NewIdentity) -> Value {
 }
 
 fn value_of(text: &str) -> Value {
-    manifests::yaml::values(text).unwrap().remove(0)
+    yaml::values(text).unwrap().remove(0)
 }
 
 #[test]

@@ -178,7 +178,7 @@ fn assert_text(file: &str, expected: &[(String, &str)]) {
     for (key, value) in expected {
         assert_eq!(read["data"][key.as_str()].as_str(), Some(*value), "{key}");
     }
-    let read = &manifests::yaml::values(file).unwrap()[0];
+    let read = &yaml::values(file).unwrap()[0];
     for (key, value) in expected {
         assert_eq!(read["data"][key].as_str(), Some(*value), "{key}");
     }
@@ -360,7 +360,7 @@ spec:
 
 #[test]
 fn an_edit_at_one_place_of_an_anchor_leaves_the_others() {
-    let wanted = |text: &str| manifests::yaml::values(text).unwrap().remove(0);
+    let wanted = |text: &str| yaml::values(text).unwrap().remove(0);
     let live = serde_json::to_string(&wanted(ANCHORED)).unwrap();
     let mut repo = TestRepo::new().with("apps/w.yaml", ANCHORED);
     assert_eq!(repo.mirror(&live), Vec::<String>::new());

@@ -445,7 +445,7 @@ fn an_applied_directory_outlives_its_last_document() {
 
     kustomized.apply(&removal);
     assert_eq!(kustomized.paths(), ["apps/kustomization.yaml"]);
-    manifests::kustomize::build(kustomized.files.tree(), &kustomized.policy.folder).unwrap();
+    kustomize::build(kustomized.files.tree(), &kustomized.policy.folder).unwrap();
 
     let mut nested = shared(WEB).with("apps/prod/a.yaml", &map("k: a"));
     assert_eq!(paths_after(nested.clone()), ["apps/a.yaml"]);

@@ -107,7 +107,7 @@ impl TestRepo {
 
     /// Reads a live object as a watch delivers it.
     pub(crate) fn live(&self, yaml: &str) -> LiveObject {
-        let value = manifests::yaml::values(yaml).unwrap().remove(0);
+        let value = yaml::values(yaml).unwrap().remove(0);
         let api_version = value["apiVersion"].as_str().unwrap();
         let group = api_version.split_once('/').map_or("", |(group, _)| group);
         let kind = value["kind"].as_str().unwrap();

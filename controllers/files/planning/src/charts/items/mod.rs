@@ -11,9 +11,9 @@ use manifests::folder::RemovalMark;
 use manifests::plan::{
     DecidedRemoval, ObjectDecision, PlacementSource, RemovalCause, Retained, wanted_whole,
 };
-use manifests::yaml::{self, encoding};
 use manifests::{Decision, Outcome, Policy};
 use model::{Edit, FieldPath, FileTree, ReadError, RefusalCode};
+use yaml::{self, encoding};
 
 use super::Work;
 use super::new_objects::item_in;

@@ -95,7 +95,7 @@ impl Site {
                 "metadata": {"name": name, "namespace": "argocd"},
                 "spec": {"destination": {"server": "https://kubernetes.default.svc", "namespace": "shop"},
                     "source": {"repoURL": "https://example.com/git", "path": "charts/web", "helm": {"valueFiles": [format!("/{values}")]}}}});
-            let text = manifests::yaml::canonical(application.as_object().unwrap());
+            let text = yaml::canonical(application.as_object().unwrap());
             files.put(&path(&format!("apps/{name}.yaml")), text.as_bytes());
             files.put(&path(values), FIRST_VALUES.as_bytes());
             live.releases.push(ChartRelease {

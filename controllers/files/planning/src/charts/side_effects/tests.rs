@@ -42,7 +42,7 @@ fn added(api_version: &str, kind: &str, values: &Value) -> Value {
 
 /// Returns the values in Git, with some replaced.
 fn values(changes: &Value) -> Value {
-    let mut values = manifests::yaml::values(RELEASE).unwrap()[0]["spec"]["values"].take();
+    let mut values = yaml::values(RELEASE).unwrap()[0]["spec"]["values"].take();
     values
         .as_object_mut()
         .unwrap()

@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use helm::carrier::Settings;
 use helm::{Chart, ChartSource, Failure, Program, ReleaseName, RenderRequest};
+use kustomize::PatchMode;
 use manifests::folder::built_in_types;
-use manifests::kustomize::PatchMode;
 use manifests::{FileContent, Folder, Intent, Mode, Policy, TypeCatalog};
 use model::applications::Applications;
 use model::capture::FolderKind;
@@ -153,7 +153,7 @@ impl Repository {
         assert!(self.live.contains(old), "{}", self.live);
         let after = self.live.replace(old, new);
         let [before, captured] = [&self.live, &after].map(|text| {
-            let value = manifests::yaml::values(text).unwrap().remove(0);
+            let value = yaml::values(text).unwrap().remove(0);
             let mut types = built_in_types(&Sensitivity::default()).into_iter();
             let live = LiveObject {
                 served: types.find(|it| value["kind"] == it.kind).unwrap().into(),

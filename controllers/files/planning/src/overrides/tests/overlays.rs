@@ -244,7 +244,7 @@ fn a_variable_that_moves_to_a_reference_keeps_one_source() {
     );
 
     let root = model::FolderPath::new("production").unwrap();
-    let render = manifests::kustomize::build(repository.files.tree(), &root).unwrap();
+    let render = kustomize::build(repository.files.tree(), &root).unwrap();
     let variable =
         &render.objects[0].node.to_value()["spec"]["template"]["spec"]["containers"][1]["env"][0];
     assert_eq!(

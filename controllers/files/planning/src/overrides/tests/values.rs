@@ -28,7 +28,7 @@ fn indented(text: &str) -> String {
 }
 
 fn repository(files: &[(&str, &str)]) -> Repository {
-    let mut live = WebChart::deployment(&manifests::yaml::values(VALUES).unwrap()[0]);
+    let mut live = WebChart::deployment(&yaml::values(VALUES).unwrap()[0]);
     live["metadata"]["labels"] =
         json!({"helm.toolkit.fluxcd.io/name": "web", "helm.toolkit.fluxcd.io/namespace": "shop"});
     let common = format!(

@@ -22,11 +22,11 @@ pub(crate) struct ProductLayout;
 
 impl Layout for ProductLayout {
     fn write(&self, mapping: &Map<String, Value>) -> String {
-        manifests::yaml::canonical(mapping)
+        yaml::canonical(mapping)
     }
 
     fn edit(&self, text: &str, value: &Value) -> Option<String> {
-        manifests::yaml::edit(text, &[(0, value)]).ok()
+        yaml::edit(text, &[(0, value)]).ok()
     }
 }
 

@@ -77,7 +77,7 @@ fn config(name: &str) -> BranchMessage {
         serialize_namespace: None,
         source_namespaces: BTreeSet::new(),
         placement: manifests::Placement::default(),
-        kustomize: manifests::kustomize::WriteOptions::default(),
+        kustomize: kustomize::WriteOptions::default(),
         cluster: String::new(),
         wording: crate::commit_message::MessageTemplates::default(),
         encryption: None,

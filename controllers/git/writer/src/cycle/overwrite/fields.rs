@@ -34,7 +34,7 @@ impl Fields {
     /// Reads a file; `None` if it is not YAML.
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
         let mut counts = BTreeMap::new();
-        for mut value in manifests::yaml::values(std::str::from_utf8(bytes).ok()?).ok()? {
+        for mut value in yaml::values(std::str::from_utf8(bytes).ok()?).ok()? {
             // SOPS rewrites its metadata with every edit.
             if let Some(top) = value.as_object_mut() {
                 top.remove("sops");
@@ -110,7 +110,7 @@ fn count(field: &mut Field, value: &Value, counts: &mut BTreeMap<Field, usize>) 
         }
         // The inline patch of a kustomization is edited line by line.
         Value::String(text) if is_patch => {
-            let patches = manifests::yaml::values(text).unwrap_or_else(|_| vec![value.clone()]);
+            let patches = yaml::values(text).unwrap_or_else(|_| vec![value.clone()]);
             patches.iter().for_each(|patch| descend("", patch));
         }
         Value::String(text) if text.contains('\n') => {

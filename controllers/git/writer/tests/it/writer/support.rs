@@ -235,7 +235,7 @@ pub(crate) fn config() -> TargetConfig {
         serialize_namespace: None,
         source_namespaces: std::collections::BTreeSet::new(),
         placement: manifests::Placement::default(),
-        kustomize: manifests::kustomize::WriteOptions::default(),
+        kustomize: kustomize::WriteOptions::default(),
         cluster: String::new(),
         wording: writer::commit_message::MessageTemplates::default(),
         encryption: None,
