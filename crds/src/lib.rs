@@ -25,6 +25,7 @@ pub mod grants;
 pub mod reference_pages;
 pub mod references;
 mod schema;
+pub mod views;
 mod words;
 pub mod yaml;
 

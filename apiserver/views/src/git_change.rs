@@ -5,6 +5,7 @@ use std::sync::Arc;
 use aggregation::openapi::schema_of;
 use aggregation::table::age;
 use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
+use crds::views::change::{self, FieldValues, Spec, State, Status};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::Operation;
@@ -15,7 +16,7 @@ use serde_json::{Value, json};
 use status_store::change_log::{EditResult, Liveness, ProposalState, Row};
 use status_store::{ChangeState, ChangeSubject, EditedValue, Kept};
 
-use crate::fields::{Content, ObjectRef, at, column, text_at};
+use crate::fields::{Content, at, column, object_ref, text_at};
 use crate::time::timestamp;
 use crate::{PlanSource, Views, access, names};
 
@@ -53,152 +54,25 @@ struct Body {
     status: Status,
 }
 
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct Spec {
-    /// The name of the GitTarget.
-    git_target: String,
-    /// The namespace of the GitTarget, if this is a copy in the namespace of the object.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    git_target_namespace: Option<String>,
-    /// Create, Update, Delete, or Snapshot for a comparison of a whole collection with Git.
-    operation: &'static str,
-    /// The object in the source cluster; absent for a snapshot.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    object: Option<ObjectRef>,
-    /// The type, namespace and selector of a snapshot.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    collection: Option<String>,
-    /// The resourceVersion of the change in the source cluster.
-    resource_version: String,
-    /// The username of whoever made the change, if it is known and you may see the content of the object.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    author: Option<String>,
-    /// The names of the first changed fields; absent for a whole object, or until they are known.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    fields: Vec<String>,
-    /// The old and new values of an edit's fields, if you may see the content of the object. Only with capture: Edits,
-    /// and never for a sensitive object or a withheld credential.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    values: Vec<FieldValues>,
-    /// True if values has every field of the edit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    has_all_fields: Option<bool>,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct FieldValues {
-    /// The path of the field.
-    field: String,
-    /// Its value before the edit, as JSON. Absent if it had none, or that is masked.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    old: Option<String>,
-    /// The same after the edit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    new: Option<String>,
-    /// True if the old value may be secret, is too large, or is not known.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    old_masked: Option<bool>,
-    /// The same for the new one.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    new_masked: Option<bool>,
-    /// The position that a removed list item had, from 0.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    old_position: Option<usize>,
-    /// How many of the maps and lists above an added field are new too.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    new_parents: Option<usize>,
-}
-
-impl From<&EditedValue> for FieldValues {
-    fn from(value: &EditedValue) -> Self {
-        let json = |kept: &Kept| match kept {
-            Kept::Value(value) => Some(value.to_string()),
-            Kept::Absent | Kept::Masked => None,
-        };
-        let (old_position, new_parents) = match value.place {
-            Some(Place::Position(position)) => (Some(position), None),
-            Some(Place::NewParents(count)) => (None, Some(count)),
-            None => (None, None),
-        };
-        Self {
-            old_position,
-            new_parents,
-            field: value.field.to_string(),
-            old: json(&value.old),
-            new: json(&value.new),
-            old_masked: (value.old == Kept::Masked).then_some(true),
-            new_masked: (value.new == Kept::Masked).then_some(true),
-        }
+fn field_values(value: &EditedValue) -> FieldValues {
+    let json = |kept: &Kept| match kept {
+        Kept::Value(value) => Some(value.to_string()),
+        Kept::Absent | Kept::Masked => None,
+    };
+    let (old_position, new_parents) = match value.place {
+        Some(Place::Position(position)) => (Some(position), None),
+        Some(Place::NewParents(count)) => (None, Some(count)),
+        None => (None, None),
+    };
+    FieldValues {
+        old_position,
+        new_parents,
+        field: value.field.to_string(),
+        old: json(&value.old),
+        new: json(&value.new),
+        old_masked: (value.old == Kept::Masked).then_some(true),
+        new_masked: (value.new == Kept::Masked).then_some(true),
     }
-}
-
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct Status {
-    /// Pending (not pushed yet), Pushed (on the branch; with pull requests, merged), Proposed (waits for a merge),
-    /// Withdrawn (its pull request ended without a merge), Unchanged (Git already matched) or NotWritten.
-    state: State,
-    /// Where an edit is now: Waits, WaitsForReview, Committed, NotDeployed (its applier fails on the commit), Deployed,
-    /// Reverted (by its applier), Undone (by a person), Replaced, NotCommitted or PartlyCommitted. Only with capture: Edits.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    result: Option<String>,
-    /// The full id of the commit that the operator pushed. With NotWritten, it has the part that could be written.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    commit: Option<String>,
-    /// True once the object's applier has applied that commit or a later one. For the output of a HelmRelease, only
-    /// with spec.keepLive.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    deployed: Option<bool>,
-    /// Until when spec.keepLive keeps the edit live at least, unless Git changes its fields or its commit is deployed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    kept_until: Option<String>,
-    /// True while a field has lost its edited value in the cluster, whether or not Git gets the edit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reverted: Option<bool>,
-    /// True if the edit was reverted before it reached Git, or its object is not watched.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    lost: Option<bool>,
-    /// The lines that an edit has changed, once it is no longer pending, if you may see the content of the object. Never for a sensitive
-    /// object or a withheld credential.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    diff: String,
-    /// For an edit of a chart's output, the file in which the commit changes the Helm values.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    values_file: Option<String>,
-    /// The objects in its namespace that those values change too, as KIND/NAME, if you may see the content of the
-    /// object. One that they add is followed by (new). Only with capture: Edits.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    side_effects: Vec<String>,
-    /// The pull request that has the commit, once the Git host has confirmed that.
-    #[serde(rename = "pullRequestURL", skip_serializing_if = "Option::is_none")]
-    pull_request_url: Option<String>,
-    /// The machine-readable reason why it is not written.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    reason: Option<String>,
-    /// The exact problem, such as helm-release-failed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    issue: Option<&'static str>,
-    /// A human-readable explanation of why it is not written.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    message: Option<String>,
-    /// How to get it written.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    remedy: Option<String>,
-    /// True if fields are left out because you may not see the content of the object.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    content_hidden: Option<bool>,
-}
-
-#[derive(Serialize, JsonSchema)]
-enum State {
-    Pending,
-    Pushed,
-    Proposed,
-    Withdrawn,
-    Unchanged,
-    NotWritten,
 }
 
 impl GitChanges {
@@ -289,14 +163,14 @@ pub(crate) fn project(planner: &dyn PlanSource, row: &Row, is_lost: bool) -> Vec
         spec: Spec {
             git_target: target.name.to_string(),
             git_target_namespace: is_copy.then(|| target.namespace.to_string()),
-            operation,
-            object: id.map(|id| ObjectRef::new(id, Some(&report.served))),
+            operation: operation.to_owned(),
+            object: id.map(|id| object_ref(id, Some(&report.served))),
             collection: collection.map(ToString::to_string),
             resource_version: report.resource_version.clone(),
             author: content.author(&report.author),
             fields: content.field_names(&report.fields, Some(&report.served)),
             values: match content {
-                Content::Shown => row.values().iter().map(FieldValues::from).collect(),
+                Content::Shown => row.values().iter().map(field_values).collect(),
                 Content::Hidden => Vec::new(),
             },
             has_all_fields: (content == Content::Shown && has_all_fields).then_some(true),
@@ -341,7 +215,7 @@ fn status(row: &Row, content: Content, is_copy: bool, is_lost: bool) -> Status {
     let is_reverted =
         row.liveness == Some(Liveness::Reverted) || row.result() == EditResult::Reverted;
     Status {
-        result: row.report.edit.as_ref().map(|_| format!("{result:?}")),
+        result: row.report.edit.as_ref().map(|_| on_the_wire(result)),
         deployed: (row.result_in_git() == EditResult::Deployed).then_some(true),
         kept_until: match row.liveness {
             Some(Liveness::KeptUntil(until)) => Some(format!("{:.0}", timestamp(until))),
@@ -368,10 +242,25 @@ fn status(row: &Row, content: Content, is_copy: bool, is_lost: bool) -> Status {
         reason: cause.map(|it| it.reason.clone()),
         issue: cause
             .and_then(|cause| cause.issue)
-            .map(model::IssueKind::as_str),
+            .map(|issue| issue.as_str().to_owned()),
         message: cause.map(|it| it.message.clone()),
         remedy: cause.map(|it| it.remedy.clone()),
         content_hidden: None,
+    }
+}
+
+fn on_the_wire(result: EditResult) -> change::EditResult {
+    match result {
+        EditResult::Waits => change::EditResult::Waits,
+        EditResult::WaitsForReview => change::EditResult::WaitsForReview,
+        EditResult::Committed => change::EditResult::Committed,
+        EditResult::NotDeployed => change::EditResult::NotDeployed,
+        EditResult::Deployed => change::EditResult::Deployed,
+        EditResult::Reverted => change::EditResult::Reverted,
+        EditResult::Undone => change::EditResult::Undone,
+        EditResult::Replaced => change::EditResult::Replaced,
+        EditResult::NotCommitted => change::EditResult::NotCommitted,
+        EditResult::PartlyCommitted => change::EditResult::PartlyCommitted,
     }
 }
 

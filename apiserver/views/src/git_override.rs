@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use aggregation::openapi::schema_of;
 use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
+use crds::views::overrides::{Owner, Spec, Status};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::overrides::{APPLIER_FAILS, Override};
@@ -39,49 +40,6 @@ struct Body {
     spec: Spec,
     /// Where the override is, and what has become of it.
     status: Status,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct Spec {
-    /// The name of the GitTarget.
-    git_target: String,
-    /// The namespace of the GitTarget, if this is a copy in the namespace of the object.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    git_target_namespace: Option<String>,
-    /// The object, or the Helm release.
-    object: Owner,
-    /// The path of the field, or of the Helm value.
-    field: String,
-}
-
-#[derive(Serialize, JsonSchema)]
-struct Owner {
-    /// Its kind, or release. Empty, like the name, if only the override's text is left of it.
-    kind: String,
-    /// Its namespace; absent if it has none, or that is not known.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    namespace: Option<String>,
-    /// Its name.
-    name: String,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct Status {
-    /// Needed, Redundant (Git has the same value without it), Superseded (it hides a release), Stale (it hides another
-    /// change), Orphaned (its object or list item is gone), Lapsed (it names an earlier tag) or Unknown.
-    state: &'static str,
-    /// True if it keeps a later commit from being deployed, or if its applier fails.
-    blocking: bool,
-    /// The file, from the root of the repository.
-    file: String,
-    /// The line of its comment.
-    line: u32,
-    /// What has become of it.
-    message: String,
-    /// What to do.
-    remedy: String,
 }
 
 impl GitOverrides {
@@ -201,7 +159,7 @@ fn body(target: &TargetKey, found: &Override, applier_fails: bool, is_copy: bool
             field: found.field.clone(),
         },
         status: Status {
-            state: found.state.as_str(),
+            state: found.state.as_str().to_owned(),
             blocking: applier_fails || found.is_in_the_way(),
             file: found.file.to_string(),
             line: found.line,

@@ -11,13 +11,15 @@ use aggregation::resource::Answer;
 use aggregation::snapshot::Versioned;
 use aggregation::status::Status;
 use aggregation::{Column, Definition, Object, ObjectKey, Resource, Scope, Verb};
+use crds::views::Subject;
+use crds::views::placement::PlacementStatus;
 use jiff::Timestamp;
 use model::{CommitId, ResourceId, TargetKey};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::fields::{Content, ObjectRef, PlacementStatus, Subject, column, subject_name, text_at};
+use crate::fields::{Content, column, object_ref, placement_status, subject_name, text_at};
 use crate::listings::Listing;
 use crate::plan_source::{PlanError, PlanRequest, Planned};
 use crate::queue::failure;
@@ -271,9 +273,9 @@ fn body(
     Body {
         spec: Subject {
             git_target: target.name.to_string(),
-            object: Some(ObjectRef::new(&planned.id, Some(&planned.served))),
+            object: Some(object_ref(&planned.id, Some(&planned.served))),
         },
-        status: PlacementStatus::new(planned, commit, content),
+        status: placement_status(planned, commit, content),
     }
 }
 

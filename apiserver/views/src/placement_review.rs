@@ -8,13 +8,14 @@ use aggregation::resource::{Answer, Permits};
 use aggregation::selector::LabelSelector;
 use aggregation::status::{Cause, Status};
 use aggregation::{Definition, Object, Resource, Scope, Verb};
+use crds::views::placement::PlacementStatus;
 use jiff::Timestamp;
 use model::{Collection, CommitId, Namespace, ObjectName, TargetKey};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::fields::{Content, PlacementStatus};
+use crate::fields::{Content, placement_status};
 use crate::plan_source::{Action, PlanError, PlanRequest, Planned};
 use crate::queue::{Slot, failure};
 use crate::{GROUP, Views, access, names};
@@ -150,7 +151,7 @@ impl PlacementReviews {
         }
         let mut object = names::view(KIND, &target, name, &body(public_status(planned, commit)));
         let requires = access::to_content(planner.as_ref(), &target, Some(&planned.id));
-        let full = body(PlacementStatus::new(planned, commit, Content::Shown));
+        let full = body(placement_status(planned, commit, Content::Shown));
         names::restrict(&mut object, requires, &full);
         Ok(object)
     }
@@ -184,7 +185,7 @@ impl Resource for PlacementReviews {
 /// matches the document, because that would confirm a guessed value.
 fn public_status(planned: &Planned, commit: Option<&CommitId>) -> PlacementStatus {
     if !planned.compares_content {
-        return PlacementStatus::new(planned, commit, Content::Hidden);
+        return placement_status(planned, commit, Content::Hidden);
     }
     let message = "the answer depends on the content of the object in Git, which you may not see";
     unknown_status(planned, ("ContentHidden", message), commit)
@@ -198,7 +199,7 @@ fn ungranted_status(
 ) -> PlacementStatus {
     let status = match operation {
         Operation::Upsert if !planned.compares_content && planned.action != Action::None => {
-            PlacementStatus::new(planned, commit, Content::Hidden)
+            placement_status(planned, commit, Content::Hidden)
         }
         Operation::Upsert | Operation::Delete => {
             let message = "the KubeProvider does not let this target mirror the object, so its document in Git is not \
@@ -206,7 +207,10 @@ fn ungranted_status(
             unknown_status(planned, ("NotGranted", message), commit)
         }
     };
-    status.with_content_hidden()
+    PlacementStatus {
+        content_hidden: Some(true),
+        ..status
+    }
 }
 
 fn unknown_status(
@@ -222,7 +226,7 @@ fn unknown_status(
             Action::Unknown,
         )
     };
-    PlacementStatus::new(&unknown, commit, Content::Hidden)
+    placement_status(&unknown, commit, Content::Hidden)
 }
 
 fn target_key(namespace: &str, name: &str) -> Option<TargetKey> {

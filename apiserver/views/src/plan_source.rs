@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
+pub use crds::views::placement::{Action, FileAction};
 use model::{Collection, CommitId, RepoPath, ResourceId, ServedType, TargetKey, TypeId};
-use schemars::JsonSchema;
-use serde::Serialize;
 use serde_json::{Map, Value};
 use status_store::{Explanation, Explanations};
 
@@ -96,28 +95,6 @@ pub struct Planned {
     pub refusal: Option<Box<Explanation>>,
     /// Whether the answer depends on what the document in Git says.
     pub compares_content: bool,
-}
-
-/// What happens to the document of an object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
-pub enum Action {
-    Create,
-    Update,
-    Delete,
-    None,
-    Refused,
-    LeftOut,
-    Retained,
-    Unknown,
-}
-
-/// What happens to a file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum FileAction {
-    Create,
-    Modify,
-    Delete,
 }
 
 impl Planned {

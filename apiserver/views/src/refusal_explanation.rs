@@ -6,6 +6,8 @@ use std::sync::Arc;
 use aggregation::openapi::schema_of;
 use aggregation::table::age;
 use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
+use crds::views::Subject;
+use crds::views::refusal::{Period, Spec, Status};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::{Refusal, RefusalScope, ResourceId, TargetKey};
@@ -17,9 +19,7 @@ use status_store::{
     UnwrittenKind,
 };
 
-use crate::fields::{
-    Content, ObjectRef, RefusalStatus, Subject, at, column, subject_name, text_at,
-};
+use crate::fields::{Content, at, column, object_ref, refusal_status, subject_name, text_at};
 use crate::time::{text, timestamp};
 use crate::{PlanSource, Views, access, names};
 
@@ -46,48 +46,6 @@ struct Body {
     spec: Spec,
     /// Why it is refused, and what to do.
     status: Status,
-}
-
-#[derive(Serialize, JsonSchema)]
-struct Spec {
-    #[serde(flatten)]
-    subject: Subject,
-    /// The namespace of the GitTarget, if this is a copy in the namespace of the object.
-    #[serde(rename = "gitTargetNamespace", skip_serializing_if = "Option::is_none")]
-    git_target_namespace: Option<String>,
-    /// The username of whoever made the change, if it is known and you may see the content of the object.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    author: Option<String>,
-}
-
-#[derive(Serialize, JsonSchema)]
-struct Period {
-    /// When it began.
-    from: String,
-    /// When it ended.
-    to: String,
-}
-
-#[derive(Serialize, JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct Status {
-    #[serde(flatten)]
-    refusal: RefusalStatus,
-    /// The names of the first fields that are not written; absent for a whole object, or if they are not known.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    fields: Vec<String>,
-    /// The period in which changes may have been missed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    period: Option<Period>,
-    /// The commit that it was last refused on.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    commit: Option<String>,
-    /// When it was first recorded.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    since: Option<String>,
-    /// True if fields are left out because you may not see the content of the object or folder.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    content_hidden: Option<bool>,
 }
 
 impl RefusalExplanations {
@@ -263,13 +221,13 @@ fn object_of(
         spec: Spec {
             subject: Subject {
                 git_target: target.name.to_string(),
-                object: id.map(|id| ObjectRef::new(id, served.as_ref())),
+                object: id.map(|id| object_ref(id, served.as_ref())),
             },
             git_target_namespace: is_copy.then(|| target.namespace.to_string()),
             author: entry.and_then(|it| content.author(&it.author)),
         },
         status: Status {
-            refusal: RefusalStatus::new(explanation, content),
+            refusal: refusal_status(explanation, content),
             fields: content.field_names(fields, served.as_ref()),
             period: entry.and_then(|it| it.period).map(|it| Period {
                 from: text(it.from),

@@ -1,89 +1,14 @@
 //! Reads the operator's views.
 
-use std::fmt;
-
+use crds::views::PlacementPreview;
+use crds::views::placement::Action;
 use kube::api::{GetParams, ListParams, Request};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::cluster::{Cluster, Rejection};
 
 const VERSION: &str = "v1alpha1";
-
-/// A PlacementPreview, a GitChange, a GitOverride or a RefusalExplanation.
-#[derive(Clone, Deserialize)]
-pub(crate) struct View<S> {
-    pub(crate) metadata: kube::api::ObjectMeta,
-    pub(crate) spec: Spec,
-    pub(crate) status: S,
-}
-
-#[derive(Clone, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Spec {
-    pub(crate) author: Option<String>,
-    #[serde(default)]
-    pub(crate) fields: Vec<String>,
-    /// Only a GitOverride has one.
-    #[serde(default)]
-    pub(crate) field: String,
-    pub(crate) object: Option<Object>,
-    /// Only a GitChange has one.
-    pub(crate) operation: Option<String>,
-    #[serde(default)]
-    pub(crate) values: Vec<FieldValues>,
-    #[serde(default)]
-    pub(crate) has_all_fields: bool,
-    #[serde(default)]
-    pub(crate) resource_version: String,
-}
-
-/// What an edit has done to one field.
-#[derive(Clone, Deserialize, serde::Serialize, schemars::JsonSchema)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct FieldValues {
-    pub(crate) field: String,
-    /// As JSON. Absent if it had no value, or that is masked.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) old: Option<String>,
-    /// The same, after the edit.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) new: Option<String>,
-    /// Whether the old value may be secret, is too large, or is not known.
-    #[serde(default)]
-    pub(crate) old_masked: bool,
-    /// The same for the new one.
-    #[serde(default)]
-    pub(crate) new_masked: bool,
-    #[serde(default, skip_serializing)]
-    #[schemars(skip)]
-    old_position: Option<usize>,
-    #[serde(default, skip_serializing)]
-    #[schemars(skip)]
-    new_parents: Option<usize>,
-}
-
-#[derive(Clone, Default, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
-#[serde(default, rename_all = "camelCase")]
-pub(crate) struct Object {
-    pub(crate) api_version: String,
-    pub(crate) kind: String,
-    pub(crate) namespace: String,
-    pub(crate) name: String,
-}
-
-pub(crate) type Preview = View<PreviewStatus>;
-
-#[derive(Deserialize)]
-pub(crate) struct PreviewStatus {
-    pub(crate) action: String,
-    pub(crate) path: Option<String>,
-    pub(crate) message: Option<String>,
-    /// Not in lists.
-    #[serde(default)]
-    pub(crate) diff: String,
-}
 
 /// Returns the views of one target, in the order of their names.
 pub(crate) fn list<T: DeserializeOwned>(
@@ -142,7 +67,10 @@ pub(crate) fn unanswered(error: &anyhow::Error, place: &str) -> anyhow::Error {
 }
 
 /// Returns a listed preview with its diff.
-pub(crate) fn with_diff(cluster: &Cluster, preview: &Preview) -> anyhow::Result<Preview> {
+pub(crate) fn with_diff(
+    cluster: &Cluster,
+    preview: &PlacementPreview,
+) -> anyhow::Result<PlacementPreview> {
     let (namespace, name) = (
         preview.metadata.namespace.as_deref(),
         preview.metadata.name.as_deref(),
@@ -178,52 +106,10 @@ fn request(plural: &str, namespace: Option<&str>) -> Request {
     ))
 }
 
-impl FieldValues {
-    pub(crate) fn place(&self) -> Option<model::fields::Place> {
-        let position = self.old_position.map(model::fields::Place::Position);
-        position.or(self.new_parents.map(model::fields::Place::NewParents))
-    }
-
-    /// Returns the old and the new value.
-    pub(crate) fn parsed(&self) -> [Option<Value>; 2] {
-        [&self.old, &self.new].map(|text| serde_json::from_str(text.as_ref()?).ok())
-    }
-
-    /// Returns whether a list has the same items as before.
-    pub(crate) fn is_reorder(&self) -> bool {
-        let [Some(Value::Array(old)), Some(Value::Array(new))] = self.parsed() else {
-            return false;
-        };
-        let is_item = |it: &Value| it.is_object() && new.contains(it);
-        old.len() == new.len() && old.iter().all(is_item)
-    }
-}
-
-impl Object {
-    /// Returns its name as kubectl takes it.
-    pub(crate) fn operand(&self) -> String {
-        format!("{}/{}", self.kind.to_lowercase(), self.name)
-    }
-}
-
-impl fmt::Display for Object {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            kind,
-            namespace,
-            name,
-            ..
-        } = self;
-        match namespace.is_empty() {
-            true => write!(f, "{kind} {name}"),
-            false => write!(f, "{kind} {namespace}/{name}"),
-        }
-    }
-}
-
-impl PreviewStatus {
-    /// Returns whether the object differs from Git.
-    pub(crate) fn is_notable(&self) -> bool {
-        !matches!(self.action.as_str(), "None" | "LeftOut" | "Retained")
-    }
+/// Returns whether the object differs from Git.
+pub(crate) fn is_notable(preview: &PlacementPreview) -> bool {
+    !matches!(
+        preview.status.action,
+        Action::None | Action::LeftOut | Action::Retained
+    )
 }

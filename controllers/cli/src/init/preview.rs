@@ -1,35 +1,34 @@
 //! Summarizes what a suspended target would write.
 
+use crds::views::PlacementPreview;
+use crds::views::placement::Action;
+
 use super::configuration::Reference;
 use crate::cluster::Cluster;
-use crate::views::{self, Preview};
+use crate::views;
 
 const MAX_LINES: usize = 30;
 
 /// Returns the text, and how many objects differ.
 pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<(String, usize)> {
-    let previews: Vec<Preview> = views::list(
+    let previews: Vec<PlacementPreview> = views::list(
         cluster,
         "placementpreviews",
         &target.namespace,
         &target.name,
     )?;
-    let count = |action: &str| {
+    let count = |action: Action| {
         previews
             .iter()
             .filter(|preview| preview.status.action == action)
             .count()
     };
-    let notable = Vec::from_iter(
-        previews
-            .iter()
-            .filter(|preview| preview.status.is_notable()),
-    );
+    let notable = Vec::from_iter(previews.iter().filter(|preview| views::is_notable(preview)));
 
     let mut lines = vec![format!(
         "\nPreview: {} object(s) match Git, {} are left out, and {} differ.",
-        count("None"),
-        count("LeftOut") + count("Retained"),
+        count(Action::None),
+        count(Action::LeftOut) + count(Action::Retained),
         notable.len()
     )];
     for Preview { spec, status, .. } in notable.iter().take(MAX_LINES) {
@@ -43,8 +42,9 @@ pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<(
             .as_deref()
             .or(status.path.as_deref())
             .unwrap_or_default();
-        lines
-            .push(format!("  {} {object}: {detail}", status.action).replace(char::is_control, " "));
+        lines.push(
+            format!("  {:?} {object}: {detail}", status.action).replace(char::is_control, " "),
+        );
     }
     if !notable.is_empty() {
         lines.push(format!(

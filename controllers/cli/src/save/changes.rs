@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::ops::Deref;
 
 use crds::CommitRequest;
 use crds::references::NamespacedReference;
+use crds::views::GitChange;
+use crds::views::change::{EditResult, State};
 use kube::api::ObjectMeta;
 use serde::Deserialize;
 
-use crate::result::Whereabouts;
-use crate::views::Object;
+use crate::result::Whereabouts as _;
 
 /// How long before a save a change counts as recent, in seconds.
 const RECENT: i64 = 300;
@@ -20,30 +22,15 @@ pub(super) struct ChangeList {
 }
 
 #[derive(Deserialize)]
-pub(super) struct Change {
-    metadata: ObjectMeta,
-    pub(super) spec: Spec,
-    pub(super) status: Status,
-}
+#[serde(transparent)]
+pub(super) struct Change(GitChange);
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) struct Spec {
-    #[serde(default)]
-    git_target: String,
-    git_target_namespace: Option<String>,
-    object: Option<Object>,
-    pub(super) author: Option<String>,
-}
+impl Deref for Change {
+    type Target = GitChange;
 
-#[derive(Deserialize)]
-pub(super) struct Status {
-    #[serde(flatten)]
-    pub(super) at: Whereabouts,
-    reason: Option<String>,
-    issue: Option<String>,
-    message: Option<String>,
-    remedy: Option<String>,
+    fn deref(&self) -> &GitChange {
+        &self.0
+    }
 }
 
 impl ChangeList {
@@ -59,7 +46,7 @@ impl ChangeList {
         let ended = self
             .items
             .iter()
-            .filter(|it| it.status.at.state != "Pending");
+            .filter(|it| it.status.state != State::Pending);
         ended.map(|it| it.name().to_owned()).collect()
     }
 
@@ -67,7 +54,7 @@ impl ChangeList {
     pub(super) fn target_of_last_edit(&self) -> Option<NamespacedReference> {
         let last = self.items.iter().max_by_key(|it| {
             (
-                it.status.at.state == "Pending",
+                it.status.state == State::Pending,
                 !it.is_missing(),
                 created(&it.metadata),
             )
@@ -87,8 +74,8 @@ impl ChangeList {
             // The operator receives an edit a moment after it was made.
             let is_recent =
                 (-1..=RECENT).contains(&(created(&request.metadata) - created(&change.metadata)));
-            let is_saved = status.commit.is_some() && change.status.at.commit == status.commit;
-            let is_open = is_recent || change.waits_for_failed_release();
+            let is_saved = status.commit.is_some() && change.status.commit == status.commit;
+            let is_open = is_recent || change.status.waits_for_failed_release();
             is_saved || (is_open && authors.is_none_or(|(creator, author)| creator == author))
         }));
         // The names of a target's changes sort by time.
@@ -107,15 +94,9 @@ impl Change {
         self.metadata.name.as_deref().unwrap_or_default()
     }
 
-    /// Unlike other waits, this one ends only when somebody acts.
-    pub(super) fn waits_for_failed_release(&self) -> bool {
-        self.status.at.state == "Pending"
-            && self.status.issue.as_deref() == Some(model::IssueKind::HelmReleaseFailed.as_str())
-    }
-
     pub(super) fn is_missing(&self) -> bool {
-        let at = &self.status.at;
-        matches!(at.state.as_str(), "NotWritten" | "Withdrawn") && !at.is("Undone")
+        let at = &self.status;
+        matches!(at.state, State::NotWritten | State::Withdrawn) && !at.is(EditResult::Undone)
     }
 }
 
@@ -126,17 +107,17 @@ impl fmt::Display for Change {
         }
         if let Some(object) = &self.spec.object {
             f.write_str(&object.operand())?;
-            if !object.namespace.is_empty() {
-                write!(f, " in {}", object.namespace)?;
+            if let Some(namespace) = &object.namespace {
+                write!(f, " in {namespace}")?;
             }
         }
         if let Some(author) = &self.spec.author {
             write!(f, " by {author}")?;
         }
         let status = &self.status;
-        write!(f, ": {}", status.at.words(status.reason.as_deref()))?;
+        write!(f, ": {}", status.words())?;
         let details = [&status.message, &status.remedy].into_iter().flatten();
-        let mut details = details.filter(|_| status.at.needs_explanation(status.reason.as_deref()));
+        let mut details = details.filter(|_| status.needs_explanation());
         details.try_for_each(|text| write!(f, "; {text}"))
     }
 }

@@ -5,10 +5,12 @@ use std::collections::BTreeSet;
 use anyhow::anyhow;
 use crds::CommitRequest;
 use crds::conditions::{ConditionType, Reason};
+use crds::views::change::{EditResult, State};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 
 use super::changes::{Change, ChangeList};
+use crate::result::Whereabouts as _;
 use crate::{Exit, Problem};
 
 const MAX_LISTED: usize = 10;
@@ -69,12 +71,14 @@ impl Outcome {
             || recent.iter().any(is_missing)
             || recent
                 .iter()
-                .any(|change| change.waits_for_failed_release())
-            || self.followed().any(|it| it.status.at.is("NotDeployed"));
+                .any(|change| change.status.waits_for_failed_release())
+            || self
+                .followed()
+                .any(|it| it.status.is(EditResult::NotDeployed));
         let is_open = self.target.is_none()
             || lag.is_some()
             || self.awaits_rollout()
-            || recent.iter().any(|it| it.status.at.state == "Pending");
+            || recent.iter().any(|it| it.status.state == State::Pending);
         Ok(if is_unwritten {
             Exit::Refused
         } else if is_open || !self.is_finished() {
@@ -89,9 +93,9 @@ impl Outcome {
     /// With `--wait`, returns whether the applier has yet to try the commit.
     pub(super) fn awaits_rollout(&self) -> bool {
         let is_open = |it: &Change| {
-            let at = &it.status.at;
-            let is_on_its_way = matches!(at.state.as_str(), "Pushed" | "Proposed");
-            is_on_its_way && !at.deployed && !at.is("NotDeployed") && !at.has_ended()
+            let at = &it.status;
+            let is_on_its_way = matches!(at.state, State::Pushed | State::Proposed);
+            is_on_its_way && !at.is_deployed() && !at.is(EditResult::NotDeployed) && !at.has_ended()
         };
         let is_unknown =
             self.waits_for_rollout && self.commit().is_some() && self.changes.is_none();
@@ -101,11 +105,10 @@ impl Outcome {
     /// Returns the edits whose rollout counts.
     fn followed(&self) -> impl Iterator<Item = &Change> {
         // Without a commit of its own, the commit window has closed before the request.
-        let is_saved = |it: &&Change| {
-            self.commit().is_none() || it.status.at.commit.as_deref() == self.commit()
-        };
+        let is_saved =
+            |it: &&Change| self.commit().is_none() || it.status.commit.as_deref() == self.commit();
         let recent = self.recent().into_iter().filter(is_saved);
-        recent.filter(|it| self.waits_for_rollout && it.status.at.commit.is_some())
+        recent.filter(|it| self.waits_for_rollout && it.status.commit.is_some())
     }
 
     /// Returns the text for scripts.
@@ -209,7 +212,7 @@ impl Outcome {
         let mut changes = self.changes.iter().flat_map(|it| &it.items);
         self.url().is_none()
             && changes.any(|it| {
-                it.status.at.state == "Proposed" && it.status.at.commit.as_deref() == self.commit()
+                it.status.state == State::Proposed && it.status.commit.as_deref() == self.commit()
             })
     }
 

@@ -24,7 +24,7 @@ fn outcome(ready: &str, in_sync: &str, changes: &[&str]) -> Outcome {
         let words = Vec::from_iter(change.split(' '));
         json!({
             "metadata": {"name": words[0], "creationTimestamp": format!("2026-01-01T{}:00Z", words[0])},
-            "spec": {"object": {"kind": "ConfigMap", "name": "web"}, "author": (words[1] != "-").then_some(words[1])},
+            "spec": {"gitTarget": "shop", "operation": "Update", "resourceVersion": "1", "object": {"apiVersion": "v1", "kind": "ConfigMap", "name": "web"}, "author": (words[1] != "-").then_some(words[1])},
             "status": {"state": words[2], "commit": words.get(3), "issue": words.get(4)},
         })
     });

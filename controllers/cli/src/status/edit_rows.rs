@@ -1,11 +1,11 @@
 //! The table of edits. Pure.
 
+use crds::views::change::FieldValues;
 use serde_json::Value;
 
 use super::edits::Edit;
 use super::table::{shortened, table};
 use super::text::Layout;
-use crate::views::FieldValues;
 
 /// How many edits are listed without `--all`.
 const MAX_EDITS: usize = 20;
@@ -30,7 +30,7 @@ impl Layout {
         for (row, edit) in rows.zip(&shown) {
             lines.push(row);
             lines.extend(self.result(edit).1.map(|url| format!("  {url}")));
-            let scope = format!(" -n {}", edit.subject.namespace);
+            let scope = format!(" -n {}", edit.subject.namespace());
             let explanation = edit.notes(scope.trim_end_matches(" -n ")).join("; ");
             if !explanation.is_empty() && explanation == last_explanation {
                 lines.push("  as above".to_owned());
@@ -58,7 +58,7 @@ impl Layout {
 
     fn cells(&self, edit: &Edit, is_trial: bool) -> [String; 5] {
         let namespace =
-            (is_trial || self.names_namespaces).then(|| format!("{} ", edit.subject.namespace));
+            (is_trial || self.names_namespaces).then(|| format!("{} ", edit.subject.namespace()));
         let seconds = edit
             .time
             .as_ref()
@@ -113,7 +113,7 @@ impl Layout {
         });
         let text = match new {
             _ if values.is_reorder() => return format!("order of {name}"),
-            None if !values.new_masked => return format!("{name} removed"),
+            None if values.new_masked != Some(true) => return format!("{name} removed"),
             Some(Value::String(text)) if !text.contains('\n') => text,
             Some(Value::Number(number)) => number.to_string(),
             Some(Value::Bool(is_set)) => is_set.to_string(),
@@ -167,7 +167,7 @@ mod tests {
         let change = |name: &str, field: &str, new: Value, status: Value| {
             json!({
                 "metadata": {"creationTimestamp": "2027-01-01T00:00:00Z"},
-                "spec": {"object": {"kind": "Deployment", "namespace": "shop", "name": name}, "author": "alice", "fields": [field], "values": [{"field": field, "new": new.to_string()}]},
+                "spec": {"gitTarget": "shop", "operation": "Update", "resourceVersion": "1", "object": {"apiVersion": "apps/v1", "kind": "Deployment", "namespace": "shop", "name": name}, "author": "alice", "fields": [field], "values": [{"field": field, "new": new.to_string()}]},
                 "status": status,
             })
         };

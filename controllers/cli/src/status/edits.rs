@@ -1,45 +1,22 @@
 //! Joins GitChanges, refusals and previews into what became of each edit. Pure.
 
+use crds::views::change::{self, EditResult, FieldValues, State};
+use crds::views::{GitChange, ObjectRef, PlacementPreview, RefusalExplanation};
 use jiff::Timestamp;
+use kube::api::ObjectMeta;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
+use super::values::{self, ReportedValues};
 use crate::commands::own_name;
-use crate::result::{NOT_WRITTEN, Whereabouts};
-use crate::views::{FieldValues, Object, Preview, View};
-
-#[derive(Deserialize)]
-pub(super) struct ChangeStatus {
-    #[serde(flatten)]
-    pub(super) at: Whereabouts,
-    #[serde(rename = "keptUntil")]
-    kept_until: Option<String>,
-    #[serde(default)]
-    diff: String,
-    #[serde(default, rename = "sideEffects")]
-    side_effects: Vec<String>,
-    #[serde(flatten)]
-    pub(super) cause: Option<RefusalStatus>,
-}
-
-#[derive(Deserialize)]
-pub(super) struct RefusalStatus {
-    pub(super) reason: String,
-    pub(super) message: String,
-    #[serde(default)]
-    pub(super) remedy: String,
-    #[serde(default)]
-    fields: Vec<String>,
-    /// Set for a gap in the watch history. Only its presence is read.
-    pub(super) period: Option<serde::de::IgnoredAny>,
-}
+use crate::result::Whereabouts as _;
 
 /// One edit, or one difference whose edit is not known any more.
 #[derive(Default, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Edit {
     #[serde(skip)]
-    pub(super) subject: Object,
+    pub(super) subject: ObjectRef,
     /// As KIND NAMESPACE/NAME.
     object: String,
     /// Create, Update or Delete. Absent for a difference.
@@ -47,10 +24,14 @@ pub(super) struct Edit {
     pub(super) operation: Option<String>,
     pub(super) fields: Vec<String>,
     /// Their old and new values, as far as those may be shown.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(
+        skip_serializing_if = "Vec::is_empty",
+        serialize_with = "values::serialize"
+    )]
+    #[schemars(with = "Vec<ReportedValues>")]
     pub(super) values: Vec<FieldValues>,
     #[serde(skip)]
-    at: Whereabouts,
+    at: change::Status,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) author: Option<String>,
     /// When it was received, or found to be lost.
@@ -58,10 +39,12 @@ pub(super) struct Edit {
     #[schemars(with = "Option<String>")]
     pub(super) time: Option<k8s_openapi::apimachinery::pkg::apis::meta::v1::Time>,
     /// The state of its GitChange.
-    state: String,
+    #[schemars(with = "String")]
+    state: State,
     /// The result of its GitChange, which says where it is now.
     #[serde(skip_serializing_if = "Option::is_none")]
-    result: Option<String>,
+    #[schemars(with = "Option<String>")]
+    result: Option<EditResult>,
     #[serde(skip_serializing_if = "Option::is_none")]
     commit: Option<String>,
     #[serde(rename = "pullRequestURL", skip_serializing_if = "Option::is_none")]
@@ -96,47 +79,55 @@ const OVERDUE_SECONDS: i64 = 90;
 const SUSPENDED: &str = "Suspended";
 
 impl Edit {
-    fn new<S>(view: &View<S>, cause: Option<&RefusalStatus>) -> Option<Self> {
-        let object = view.spec.object.as_ref()?;
-        Some(Self {
+    /// Returns a difference that is not written.
+    fn new(metadata: &ObjectMeta, object: &ObjectRef) -> Self {
+        Self {
             subject: object.clone(),
             object: object.to_string(),
-            operation: view.spec.operation.clone(),
-            fields: view.spec.fields.clone(),
-            values: view.spec.values.clone(),
-            at: Whereabouts {
-                state: NOT_WRITTEN.to_owned(),
-                ..Whereabouts::default()
-            },
-            author: view.spec.author.clone(),
-            time: view.metadata.creation_timestamp.clone(),
-            state: NOT_WRITTEN.to_owned(),
-            reason: cause.map(|cause| cause.reason.clone()),
-            message: cause.map(|cause| cause.message.clone()),
-            remedy: cause.map(|cause| cause.remedy.clone()),
+            time: metadata.creation_timestamp.clone(),
             ..Self::default()
+        }
+    }
+
+    fn of_refusal(view: &RefusalExplanation) -> Option<Self> {
+        let refusal = &view.status.refusal;
+        Some(Self {
+            fields: view.status.fields.clone(),
+            author: view.spec.author.clone(),
+            differs: true,
+            reason: Some(refusal.reason.clone()),
+            message: Some(refusal.message.clone()),
+            remedy: Some(refusal.remedy.clone()),
+            ..Self::new(&view.metadata, view.spec.subject.object.as_ref()?)
         })
     }
 
-    fn of_change(change: &View<ChangeStatus>) -> Option<Self> {
-        let (status, at) = (&change.status, &change.status.at);
-        let reason = status.cause.as_ref().map(|it| it.reason.as_str());
+    fn of_change(change: &GitChange) -> Option<Self> {
+        let (spec, status) = (&change.spec, &change.status);
+        let reason = status.reason.as_deref();
         // A pending edit with a cause is held up, for example by a failing push or a build that cannot be read.
-        let is_held_up = at.state == "Pending" && reason.is_some();
+        let is_held_up = status.state == State::Pending && reason.is_some();
         Some(Self {
-            at: at.clone(),
-            state: at.state.clone(),
-            result: at.result.clone(),
-            commit: at.commit.clone(),
-            pull_request_url: at.pull_request_url.clone(),
-            deployed: at.deployed,
+            operation: Some(spec.operation.clone()),
+            fields: spec.fields.clone(),
+            values: spec.values.clone(),
+            author: spec.author.clone(),
+            at: status.clone(),
+            state: status.state,
+            result: status.result,
+            commit: status.commit.clone(),
+            pull_request_url: status.pull_request_url.clone(),
+            deployed: status.is_deployed(),
             kept_until: status.kept_until.clone(),
-            reverted: at.reverted,
-            lost: at.lost,
-            differs: is_held_up || (reason == Some("WriterStopped") && !at.has_ended()),
+            reverted: status.reverted == Some(true),
+            lost: status.is_lost(),
+            differs: is_held_up || (reason == Some("WriterStopped") && !status.has_ended()),
+            reason: status.reason.clone(),
+            message: status.message.clone(),
+            remedy: status.remedy.clone(),
             diff: status.diff.clone(),
             side_effects: status.side_effects.clone(),
-            ..Self::new(change, status.cause.as_ref())?
+            ..Self::new(&change.metadata, spec.object.as_ref()?)
         })
     }
 
@@ -146,7 +137,7 @@ impl Edit {
             .time
             .as_ref()
             .is_some_and(|time| now.as_second() - time.0.as_second() > OVERDUE_SECONDS);
-        if self.state == "Pending" && self.reason.is_none() && is_old {
+        if self.state == State::Pending && self.reason.is_none() && is_old {
             self.differs = true;
             self.message = Some(
                 "it should have been pushed by now, unless the target has a long commit window"
@@ -158,7 +149,7 @@ impl Edit {
 
     /// Returns whether it is missing from the cluster while Git does not have it yet.
     pub(super) fn awaits_return(&self) -> bool {
-        self.reverted && ["Pending", "Proposed"].contains(&self.state.as_str())
+        self.reverted && matches!(self.state, State::Pending | State::Proposed)
     }
 
     /// Returns what its editor has to know beyond its result. `scope` has the flags that she needs to name the object.
@@ -166,10 +157,10 @@ impl Edit {
         let mut notes = Vec::new();
         let command =
             |name: &str| format!("{} {name} {}{scope}", own_name(), self.subject.operand());
-        if self.differs || self.at.needs_explanation(self.reason.as_deref()) {
+        if self.differs || self.at.needs_explanation() {
             notes.extend(self.message.iter().chain(&self.remedy).cloned());
         }
-        if self.at.is("NotDeployed") {
+        if self.at.is(EditResult::NotDeployed) {
             notes.push(format!(
                 "its applier fails on that commit; if the edit is the cause, run {}",
                 command("undo")
@@ -188,8 +179,8 @@ impl Edit {
             ));
         }
         if let Some(until) = self.kept_until.as_ref().filter(|_| !self.at.has_ended()) {
-            let way_out = match self.state.as_str() {
-                "Proposed" => "undo the edit or close its pull request",
+            let way_out = match self.state {
+                State::Proposed => "undo the edit or close its pull request",
                 _ => "undo the edit",
             };
             notes.push(format!("kept live until {until} at least; a sync does not remove it, so {way_out} to take it back"));
@@ -202,14 +193,14 @@ impl Edit {
     }
 
     pub(super) fn result(&self) -> String {
-        self.at.words(self.reason.as_deref())
+        self.at.words()
     }
 }
 
 /// Returns each change, and each refusal that belongs to none.
 pub(super) fn join(
-    changes: &[View<ChangeStatus>],
-    refusals: &[View<RefusalStatus>],
+    changes: &[GitChange],
+    refusals: &[RefusalExplanation],
     now: Timestamp,
 ) -> Vec<Edit> {
     let mut edits = Vec::from_iter(changes.iter().filter_map(Edit::of_change));
@@ -218,17 +209,13 @@ pub(super) fn join(
 
     for refusal in refusals {
         let is_its_edit = |edit: &&mut Edit| {
-            Some(&edit.subject) == refusal.spec.object.as_ref()
-                && edit.reason.as_ref() == Some(&refusal.status.reason)
+            Some(&edit.subject) == refusal.spec.subject.object.as_ref()
+                && edit.reason.as_ref() == Some(&refusal.status.refusal.reason)
                 && !edit.lost
         };
         match edits.iter_mut().rfind(is_its_edit) {
             Some(edit) => edit.differs = true,
-            None => edits.extend(Edit::new(refusal, Some(&refusal.status)).map(|edit| Edit {
-                fields: refusal.status.fields.clone(),
-                differs: true,
-                ..edit
-            })),
+            None => edits.extend(Edit::of_refusal(refusal)),
         }
     }
     edits
@@ -236,14 +223,20 @@ pub(super) fn join(
 
 /// Returns the edits that a suspended target has dropped. An object's last one gets the diff of its preview, if that
 /// has one; the others keep their own lines.
-pub(super) fn of_trial(changes: &[View<ChangeStatus>], previews: &[Preview]) -> Vec<Edit> {
+pub(super) fn of_trial(changes: &[GitChange], previews: &[PlacementPreview]) -> Vec<Edit> {
     let mut edits = Vec::from_iter(changes.iter().filter_map(Edit::of_change));
     edits.retain(|edit| edit.reason.as_deref() == Some(SUSPENDED));
 
     for preview in previews {
         let is_its_edit = |edit: &Edit| Some(&edit.subject) == preview.spec.object.as_ref();
         if !edits.iter().any(is_its_edit) {
-            edits.extend(Edit::new(preview, None));
+            edits.extend(
+                preview
+                    .spec
+                    .object
+                    .iter()
+                    .map(|object| Edit::new(&preview.metadata, object)),
+            );
         }
         if let Some(edit) = edits.iter_mut().rfind(|edit| is_its_edit(edit)) {
             if !preview.status.diff.is_empty() {

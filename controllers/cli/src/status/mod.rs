@@ -6,6 +6,7 @@ mod overrides;
 mod report;
 mod table;
 mod text;
+mod values;
 
 use anyhow::anyhow;
 use applier_api::census::Census;
@@ -13,6 +14,7 @@ use applier_api::client::Api;
 use clap::Args;
 use crds::GitTarget;
 use crds::decode::Lenient;
+use crds::views::{ObjectRef, PlacementPreview};
 use kube::ResourceExt as _;
 use kube::api::ListParams;
 use model::Namespace;
@@ -21,7 +23,6 @@ use self::report::{Reading, TargetViews};
 pub(crate) use self::report::{StatusReport, entries_of};
 use self::text::Layout;
 use crate::cluster::{ApplierFlags, Cluster, KubeconfigFlags, Rejection};
-use crate::views::{Object, Preview};
 use crate::{Exit, Problem, complain, print, views};
 
 /// How many previews of a suspended target get their diff.
@@ -201,12 +202,12 @@ fn of_targets(
 }
 
 /// Returns what a suspended target would write or refuse, with the diffs.
-fn previews(cluster: &Cluster, target: &GitTarget) -> Vec<Preview> {
+fn previews(cluster: &Cluster, target: &GitTarget) -> Vec<PlacementPreview> {
     let (namespace, name) = (target.namespace().unwrap_or_default(), target.name_any());
     let read = || {
-        let mut listed: Vec<Preview> =
+        let mut listed: Vec<PlacementPreview> =
             views::list(cluster, "placementpreviews", &namespace, &name)?;
-        listed.retain(|preview| preview.status.is_notable());
+        listed.retain(|preview| views::is_notable(preview));
         for preview in listed.iter_mut().take(MAX_DIFFS) {
             *preview = views::with_diff(cluster, preview)?;
         }
@@ -223,14 +224,10 @@ fn previews(cluster: &Cluster, target: &GitTarget) -> Vec<Preview> {
 fn of_object(cluster: &Cluster, namespace: &Namespace, words: &[String]) -> Result<Found, Problem> {
     let (type_name, name) = crate::pause::one_object(words)?;
     let served = crate::pause::served_type(cluster, type_name)?;
-    let wanted = Object {
+    let wanted = ObjectRef {
         api_version: served.api_version(),
         kind: served.kind,
-        namespace: if served.namespaced {
-            namespace.to_string()
-        } else {
-            String::new()
-        },
+        namespace: served.namespaced.then(|| namespace.to_string()),
         name: name.to_string(),
     };
     of_namespace(cluster, namespace, Some(&wanted))
@@ -256,9 +253,9 @@ fn of_all_namespaces(cluster: &Cluster) -> Result<Found, Problem> {
 fn of_namespace(
     cluster: &Cluster,
     namespace: &Namespace,
-    object: Option<&Object>,
+    object: Option<&ObjectRef>,
 ) -> Result<Found, Problem> {
-    let place = object.map_or(namespace.as_str(), |object| &object.namespace);
+    let place = object.map_or(namespace.as_str(), ObjectRef::namespace);
     let read = || {
         let changes = views::about(cluster, "gitchanges", place)?;
         let refusals = views::about(cluster, "refusalexplanations", place)?;

@@ -1,26 +1,16 @@
 //! The overrides that edits have left in Git, from their views.
 
+use crds::views::{GitOverride, ObjectRef, View};
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use crate::cluster::Rejection;
-use crate::views::{Object, View};
-
-#[derive(Deserialize)]
-pub(super) struct OverrideStatus {
-    state: String,
-    blocking: bool,
-    file: String,
-    line: u32,
-    message: String,
-    remedy: String,
-}
 
 /// One override of a field or a Helm value.
 #[derive(Serialize, JsonSchema)]
 pub(super) struct Override {
     #[serde(skip)]
-    pub(super) subject: Object,
+    pub(super) subject: ObjectRef,
     /// As KIND NAMESPACE/NAME. The kind of a Helm release is release.
     object: String,
     pub(super) field: String,
@@ -42,9 +32,7 @@ impl Override {
 }
 
 /// Takes the answer of an operator. A role may lack the right to read it.
-pub(super) fn from_views(
-    views: anyhow::Result<Vec<View<OverrideStatus>>>,
-) -> anyhow::Result<Vec<Override>> {
+pub(super) fn from_views(views: anyhow::Result<Vec<GitOverride>>) -> anyhow::Result<Vec<Override>> {
     let views = match views {
         Err(error) => match error.downcast_ref() {
             Some(Rejection(status)) if status.code == 403 => {
@@ -56,7 +44,12 @@ pub(super) fn from_views(
         Ok(views) => views,
     };
     let overrides = views.into_iter().map(|View { spec, status, .. }| {
-        let subject = spec.object.unwrap_or_default();
+        let subject = ObjectRef {
+            kind: spec.object.kind,
+            namespace: spec.object.namespace,
+            name: spec.object.name,
+            ..ObjectRef::default()
+        };
         Override {
             object: subject.to_string(),
             subject,

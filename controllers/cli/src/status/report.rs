@@ -8,14 +8,17 @@ use crds::GitTarget;
 use crds::git_target::{
     ApplierState, FolderApplier, Hold, StaleOverride, UncoveredObjects, UnwrittenChange,
 };
+use crds::views::change::{self, State};
+use crds::views::refusal::RefusalStatus;
+use crds::views::{GitChange, ObjectRef, RefusalExplanation, View};
 use kube::ResourceExt as _;
 use model::observation::Inventory;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::edits::{ChangeStatus, Edit, RefusalStatus};
+use super::edits::Edit;
 use crate::coverage::{Entry, Extent};
-use crate::views::{Object, View};
+use crate::result::Whereabouts as _;
 
 /// What was read from the cluster.
 pub(super) struct Reading<'a> {
@@ -28,8 +31,8 @@ pub(super) struct Reading<'a> {
 pub(super) struct TargetViews {
     pub(super) target: GitTarget,
     /// Oldest first.
-    pub(super) changes: Vec<View<ChangeStatus>>,
-    pub(super) refusals: Vec<View<RefusalStatus>>,
+    pub(super) changes: Vec<GitChange>,
+    pub(super) refusals: Vec<RefusalExplanation>,
     /// Set if the operator did not answer.
     pub(super) failure: Option<String>,
 }
@@ -130,10 +133,10 @@ impl StatusReport {
                     .map(|object| (object, &listed.shape.applier)),
             );
         }
-        let owner_of = |object: &Object| {
+        let owner_of = |object: &ObjectRef| {
             let group = object.api_version.split_once('/').unwrap_or_default().0;
             owners
-                .get(&[group, &*object.kind, &*object.namespace, &*object.name])
+                .get(&[group, &*object.kind, object.namespace(), &*object.name])
                 .map(ToString::to_string)
         };
 
@@ -162,7 +165,7 @@ impl StatusReport {
         &mut self,
         views: &TargetViews,
         census: &Census,
-        owner_of: &impl Fn(&Object) -> Option<String>,
+        owner_of: &impl Fn(&ObjectRef) -> Option<String>,
     ) {
         let mut summary = Target::of(&views.target);
         if let Some(failure) = &views.failure {
@@ -172,7 +175,7 @@ impl StatusReport {
         let mut rows = applications_of(&views.target, &summary.name);
 
         // A chart's output and a new object are in no inventory.
-        let row_of = |rows: &[Application], object: Option<&Object>| {
+        let row_of = |rows: &[Application], object: Option<&ObjectRef>| {
             let covered = || {
                 rows.iter()
                     .enumerate()
@@ -197,19 +200,19 @@ impl StatusReport {
         for View { spec, status, .. } in views
             .changes
             .iter()
-            .filter(|change| change.status.at.commit.is_some())
+            .filter(|change| change.status.commit.is_some())
         {
             if let Some(position) = row_of(&rows, spec.object.as_ref()) {
-                rows[position].last_commit.clone_from(&status.at.commit);
+                rows[position].last_commit.clone_from(&status.commit);
             }
         }
         // A period is among the lost edits.
-        let is_difference = |refusal: &&View<RefusalStatus>| {
-            refusal.spec.object.is_some() || refusal.status.period.is_none()
+        let is_difference = |refusal: &&RefusalExplanation| {
+            refusal.spec.subject.object.is_some() || refusal.status.period.is_none()
         };
         for View { spec, status, .. } in views.refusals.iter().filter(is_difference) {
-            let unwritten = Unwritten::of(spec.object.as_ref(), status);
-            match row_of(&rows, spec.object.as_ref()) {
+            let unwritten = Unwritten::of(spec.subject.object.as_ref(), &status.refusal);
+            match row_of(&rows, spec.subject.object.as_ref()) {
                 Some(position) => rows[position].unwritten.push(unwritten),
                 None => summary.unwritten.push(unwritten),
             }
@@ -219,10 +222,11 @@ impl StatusReport {
         for View { spec, status, .. } in views
             .changes
             .iter()
-            .filter(|change| change.status.at.state == "Pending")
+            .filter(|change| change.status.state == State::Pending)
         {
-            let Some(cause) = &status.cause else { continue };
-            let waiting = Unwritten::of(spec.object.as_ref(), cause);
+            let Some(waiting) = Unwritten::of_change(spec.object.as_ref(), status) else {
+                continue;
+            };
             let listed = match row_of(&rows, spec.object.as_ref()) {
                 Some(position) => &mut rows[position].unwritten,
                 None => &mut summary.unwritten,
@@ -245,19 +249,17 @@ impl StatusReport {
             .filter_map(|change| Some((change.spec.object.as_ref()?, change)));
         for (object, View { spec, status, .. }) in BTreeMap::from_iter(last_changes) {
             // An inventory shows that the applier still deploys a deleted object.
-            if spec.operation.as_deref() == Some("Delete") && owner_of(object).is_none() {
+            if spec.operation == "Delete" && owner_of(object).is_none() {
                 continue;
             }
             let is_listed = views
                 .refusals
                 .iter()
-                .any(|refusal| refusal.spec.object.as_ref() == Some(object));
-            if let Some(cause) = status
-                .cause
-                .as_ref()
-                .filter(|cause| cause.reason == "AppliedElsewhere" && !is_listed && !status.at.lost)
-            {
-                let (owner, unwritten) = (owner_of(object), Unwritten::of(Some(object), cause));
+                .any(|refusal| refusal.spec.subject.object.as_ref() == Some(object));
+            if let Some(unwritten) = Unwritten::of_change(Some(object), status).filter(|cause| {
+                cause.reason == "AppliedElsewhere" && !is_listed && !status.is_lost()
+            }) {
+                let owner = owner_of(object);
                 match rows.iter_mut().find(|row| row.applier == owner) {
                     Some(row) => row
                         .unwritten
@@ -424,7 +426,16 @@ impl Target {
 }
 
 impl Unwritten {
-    fn of(object: Option<&Object>, cause: &RefusalStatus) -> Self {
+    fn of_change(object: Option<&ObjectRef>, status: &change::Status) -> Option<Self> {
+        Some(Self {
+            object: object.map(ToString::to_string),
+            reason: status.reason.clone()?,
+            message: status.message.clone()?,
+            remedy: status.remedy.clone().unwrap_or_default(),
+        })
+    }
+
+    fn of(object: Option<&ObjectRef>, cause: &RefusalStatus) -> Self {
         Self {
             object: object.map(ToString::to_string),
             reason: cause.reason.clone(),

@@ -76,7 +76,7 @@ impl Layout {
         let cells = shown.iter().map(|it| {
             let namespace = match report.targets.is_empty() {
                 true => String::new(),
-                false => format!("{} ", it.subject.namespace),
+                false => format!("{} ", it.subject.namespace()),
             };
             let mut names = it
                 .field

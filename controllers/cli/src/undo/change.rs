@@ -1,10 +1,9 @@
 //! Works out what `undo` and `repeat` do to a live object. Pure.
 
+use crds::views::change::{FieldValues, Spec};
 use model::FieldPath;
-use model::fields::{put, remove_field};
+use model::fields::{Place, put, remove_field};
 use serde_json::Value;
-
-use crate::views::{FieldValues, Spec};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Action {
@@ -22,10 +21,12 @@ pub(super) struct Step {
 
 /// Why the record of an edit does not suffice.
 pub(super) fn gap_in(edit: &Spec, action: Action) -> Option<String> {
-    if !edit.has_all_fields || edit.values.is_empty() {
+    if edit.has_all_fields != Some(true) || edit.values.is_empty() {
         return Some("its values are not recorded, as for a Secret or a credential".to_owned());
     }
-    let is_masked = |it: &&FieldValues| it.new_masked || (action == Action::Undo && it.old_masked);
+    let is_masked = |it: &&FieldValues| {
+        it.new_masked == Some(true) || (action == Action::Undo && it.old_masked == Some(true))
+    };
     let masked = edit.values.iter().find(is_masked)?;
     Some(format!(
         "a value of {} is not recorded, because it may be secret or is too large",
@@ -59,6 +60,11 @@ pub(super) fn apply(
     Ok(steps.filter(|step| step.from != step.to).collect())
 }
 
+fn place_of(values: &FieldValues) -> Option<Place> {
+    let position = values.old_position.map(Place::Position);
+    position.or(values.new_parents.map(Place::NewParents))
+}
+
 /// Returns the fields of the edit.
 fn apply_one(object: &mut Value, edit: &Spec, action: Action) -> Result<Vec<FieldPath>, String> {
     let (mut fields, mut places) = (Vec::new(), Vec::new());
@@ -85,7 +91,7 @@ fn apply_one(object: &mut Value, edit: &Spec, action: Action) -> Result<Vec<Fiel
             (Some(_), Some(item)) => return Err(format!("the object has no {item}")),
             (Some(value), None) => put(object, &field, value),
         }
-        places.extend(values.place().map(|it| (it, field.clone())));
+        places.extend(place_of(values).map(|it| (it, field.clone())));
         fields.push(field);
     }
 
@@ -166,8 +172,11 @@ mod tests {
         let values = values
             .iter()
             .map(|(field, old, new)| json!({"field": field, "old": text(old), "new": text(new)}));
-        serde_json::from_value(json!({"values": Vec::from_iter(values), "hasAllFields": true}))
-            .unwrap()
+        Spec {
+            values: serde_json::from_value(values.collect()).unwrap(),
+            has_all_fields: Some(true),
+            ..Spec::default()
+        }
     }
 
     fn pod(name: &str, image: &str, env: &Value) -> Value {

@@ -9,14 +9,17 @@ use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
 use clap::Args;
+use crds::views::GitChange;
+use crds::views::change::State;
 use kube::api::{GetParams, Patch, PatchParams, PostParams, Request};
 use model::{Namespace, ObjectName, ServedType};
 use serde_json::{Value, json};
 
 pub(crate) use self::change::Action;
-use self::record::{Change, Choice};
+use self::record::Choice;
 use crate::cluster::{Cluster, KubeconfigFlags, Rejection, collection};
 use crate::pause::{one_object, served_type};
+use crate::result::Whereabouts as _;
 use crate::{Exit, Problem, complain, print, prompt, views};
 
 /// Every target takes a manager of kubectl for an editor.
@@ -159,7 +162,7 @@ impl Object<'_> {
         &self,
         action: Action,
         commit: Option<&str>,
-    ) -> Result<Result<Vec<Change>, String>, Problem> {
+    ) -> Result<Result<Vec<GitChange>, String>, Problem> {
         let user = match commit {
             Some(_) => String::new(),
             None => self.username()?,
@@ -172,10 +175,10 @@ impl Object<'_> {
             let changes = self.changes()?;
             let chosen = record::choose(&changes, &choice, action);
             let obstacle = self.obstacle(&chosen, action, commit.is_some());
-            let is_pending = |it: &&Change| {
-                it.status.at.state == "Pending"
+            let is_pending = |it: &&GitChange| {
+                it.status.state == State::Pending
                     && !it.status.waits_for_failed_release()
-                    && it.spec.operation.as_deref() == Some("Update")
+                    && it.spec.operation == "Update"
             };
             match obstacle {
                 None => return Ok(Ok(chosen.into_iter().cloned().collect())),
@@ -191,7 +194,7 @@ impl Object<'_> {
         }
     }
 
-    fn obstacle(&self, edits: &[&Change], action: Action, has_commit: bool) -> Option<String> {
+    fn obstacle(&self, edits: &[&GitChange], action: Action, has_commit: bool) -> Option<String> {
         let (operand, namespace) = (self.operand(), self.namespace);
         let status = format!(
             "{} status {operand} -n {namespace}",
@@ -205,18 +208,18 @@ impl Object<'_> {
                 ),
             });
         }
-        edits.iter().find_map(|edit| match (edit.spec.operation.as_deref(), action) {
-            (Some("Create"), Action::Undo) => Some(format!(
+        edits.iter().find_map(|edit| match (edit.spec.operation.as_str(), action) {
+            ("Create", Action::Undo) => Some(format!(
                 "the edit has created the object; to delete it, run kubectl delete {operand} -n {namespace}"
             )),
-            (Some("Create"), Action::Repeat) => {
+            ("Create", Action::Repeat) => {
                 Some("the edit has created the object, whose content is not recorded; apply its manifest".to_owned())
             }
-            (Some("Delete"), Action::Undo) => Some(match &edit.status.at.commit {
+            ("Delete", Action::Undo) => Some(match &edit.status.commit {
                 Some(commit) => format!("the edit has deleted the object; in a clone, run git revert {commit:.7}"),
                 None => "the edit has deleted the object, and Git has no commit of that".to_owned(),
             }),
-            (Some("Delete"), Action::Repeat) => {
+            ("Delete", Action::Repeat) => {
                 Some(format!("the edit has deleted the object; use kubectl delete {operand}"))
             }
             _ => change::gap_in(&edit.spec, action).map(|gap| match edit.status.waits_for_failed_release() {
@@ -227,14 +230,14 @@ impl Object<'_> {
     }
 
     /// Returns the object's recent changes, oldest first.
-    fn changes(&self) -> Result<Vec<Change>, Problem> {
+    fn changes(&self) -> Result<Vec<GitChange>, Problem> {
         let namespace = self.namespace;
         let place = if self.served.namespaced {
             namespace.as_str()
         } else {
             ""
         };
-        let mut changes: Vec<Change> = views::about(self.cluster, "gitchanges", place)
+        let mut changes: Vec<GitChange> = views::about(self.cluster, "gitchanges", place)
             .map_err(|error| views::unanswered(&error, &format!("namespace {namespace}")))?;
         let group = |version: &str| version.rsplit_once('/').unwrap_or_default().0.to_owned();
         changes.retain(|change| {
@@ -244,8 +247,8 @@ impl Object<'_> {
             })
         });
         // A mirror of the same object records no values.
-        if changes.iter().any(|it| it.status.at.result.is_some()) {
-            changes.retain(|it| it.status.at.result.is_some());
+        if changes.iter().any(|it| it.status.result.is_some()) {
+            changes.retain(|it| it.status.result.is_some());
         }
         changes.sort_by_key(|it| it.spec.resource_version.parse::<u64>().ok());
         Ok(changes)
@@ -267,7 +270,7 @@ impl Object<'_> {
     fn change(
         &self,
         action: Action,
-        edits: &[Change],
+        edits: &[GitChange],
         is_confirmed: bool,
         if_unchanged: Option<&str>,
     ) -> Result<Exit, Problem> {
@@ -295,7 +298,7 @@ impl Object<'_> {
             if shown.is_none() {
                 print(&change::preview(&steps))?;
                 let question = format!(
-                    "Change {operand} in {namespace} at {}? [y/N] ",
+                    "GitChange {operand} in {namespace} at {}? [y/N] ",
                     self.cluster.server
                 );
                 if !is_confirmed && !prompt::confirm(&question) {

@@ -1,32 +1,15 @@
 //! Chooses the edits that `undo` or `repeat` is about. Pure.
 
-use serde::Deserialize;
+use crds::views::GitChange;
+use crds::views::change::FieldValues;
 
 use super::change::Action;
-use crate::result::Whereabouts;
-use crate::views::View;
-
-pub(super) type Change = View<Status>;
-
-#[derive(Clone, Deserialize)]
-pub(super) struct Status {
-    #[serde(flatten)]
-    pub(super) at: Whereabouts,
-    reason: Option<String>,
-    issue: Option<String>,
-    message: Option<String>,
-}
-
-impl Status {
-    pub(super) fn waits_for_failed_release(&self) -> bool {
-        self.issue.as_deref() == Some(model::IssueKind::HelmReleaseFailed.as_str())
-    }
-}
+use crate::result::Whereabouts as _;
 
 /// Returns why Git does not get these edits by repeating them, if they are all still live.
-pub(super) fn why_not_repeatable(edits: &[Change]) -> Option<String> {
+pub(super) fn why_not_repeatable(edits: &[GitChange]) -> Option<String> {
     let mut statuses = edits.iter().map(|edit| &edit.status);
-    let yielded = statuses.find(|status| status.at.has_yielded(status.reason.as_deref()))?;
+    let yielded = statuses.find(|status| status.has_yielded())?;
     let cause = yielded.message.as_deref();
     Some(format!(
         "the edit was not committed: {}. It is still live, so there is nothing to repeat yet; \
@@ -44,15 +27,14 @@ pub(super) enum Choice<'a> {
 
 /// Returns them oldest first. `changes` are those of one object, in that order.
 pub(super) fn choose<'c>(
-    changes: &'c [Change],
+    changes: &'c [GitChange],
     choice: &Choice<'_>,
     action: Action,
-) -> Vec<&'c Change> {
+) -> Vec<&'c GitChange> {
     match choice {
         Choice::InCommit(start) => {
-            let has_it = |it: &&Change| {
+            let has_it = |it: &&GitChange| {
                 it.status
-                    .at
                     .commit
                     .as_ref()
                     .is_some_and(|it| it.starts_with(start))
@@ -61,11 +43,11 @@ pub(super) fn choose<'c>(
         }
         Choice::LastOf(user) => {
             let has_authors = changes.iter().any(|it| it.spec.author.is_some());
-            let is_own = |it: &&Change| !has_authors || it.spec.author.as_deref() == Some(user);
+            let is_own = |it: &&GitChange| !has_authors || it.spec.author.as_deref() == Some(user);
             // What `rollout undo` leaves when it misses. The edit before it is the one to take back.
-            let is_reorder = |it: &Change| {
+            let is_reorder = |it: &GitChange| {
                 let values = &it.spec.values;
-                !values.is_empty() && values.iter().all(|it| it.is_reorder())
+                !values.is_empty() && values.iter().all(FieldValues::is_reorder)
             };
             // An edit without an author may be hers, and then an earlier one is not her last.
             let unknown = changes

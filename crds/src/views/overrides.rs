@@ -1,0 +1,47 @@
+//! `GitOverride`.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Spec {
+    /// The name of the GitTarget.
+    pub git_target: String,
+    /// The namespace of the GitTarget, if this is a copy in the namespace of the object.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub git_target_namespace: Option<String>,
+    /// The object, or the Helm release.
+    pub object: Owner,
+    /// The path of the field, or of the Helm value.
+    pub field: String,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct Owner {
+    /// Its kind, or release. Empty, like the name, if only the override's text is left of it.
+    pub kind: String,
+    /// Its namespace; absent if it has none, or that is not known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// Its name.
+    pub name: String,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Status {
+    /// Needed, Redundant (Git has the same value without it), Superseded (it hides a release), Stale (it hides another
+    /// change), Orphaned (its object or list item is gone), Lapsed (it names an earlier tag) or Unknown.
+    pub state: String,
+    /// True if it keeps a later commit from being deployed, or if its applier fails.
+    pub blocking: bool,
+    /// The file, from the root of the repository.
+    pub file: String,
+    /// The line of its comment.
+    pub line: u32,
+    /// What has become of it.
+    pub message: String,
+    /// What to do.
+    pub remedy: String,
+}
