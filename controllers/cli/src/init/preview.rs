@@ -1,7 +1,7 @@
 //! Summarizes what a suspended target would write.
 
-use crds::views::PlacementPreview;
 use crds::views::placement::Action;
+use crds::views::{PlacementPreview, View};
 
 use super::configuration::Reference;
 use crate::cluster::Cluster;
@@ -31,7 +31,7 @@ pub(super) fn summary(cluster: &Cluster, target: &Reference) -> anyhow::Result<(
         count(Action::LeftOut) + count(Action::Retained),
         notable.len()
     )];
-    for Preview { spec, status, .. } in notable.iter().take(MAX_LINES) {
+    for View { spec, status, .. } in notable.iter().take(MAX_LINES) {
         let object = spec
             .object
             .as_ref()

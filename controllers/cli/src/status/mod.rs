@@ -207,7 +207,7 @@ fn previews(cluster: &Cluster, target: &GitTarget) -> Vec<PlacementPreview> {
     let read = || {
         let mut listed: Vec<PlacementPreview> =
             views::list(cluster, "placementpreviews", &namespace, &name)?;
-        listed.retain(|preview| views::is_notable(preview));
+        listed.retain(views::is_notable);
         for preview in listed.iter_mut().take(MAX_DIFFS) {
             *preview = views::with_diff(cluster, preview)?;
         }

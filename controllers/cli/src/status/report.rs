@@ -185,8 +185,9 @@ impl StatusReport {
             let is_beside = |row: &Application| {
                 let shapes = census.appliers.iter().map(|listed| &listed.shape);
                 let mut beside = shapes.filter(|shape| {
-                    object
-                        .is_some_and(|object| shape.contents.namespaces.contains(&object.namespace))
+                    object.is_some_and(|object| {
+                        shape.contents.namespaces.contains(object.namespace())
+                    })
                 });
                 beside.any(|shape| Some(shape.applier.to_string()) == row.applier)
             };
