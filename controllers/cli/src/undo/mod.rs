@@ -298,7 +298,7 @@ impl Object<'_> {
             if shown.is_none() {
                 print(&change::preview(&steps))?;
                 let question = format!(
-                    "GitChange {operand} in {namespace} at {}? [y/N] ",
+                    "Change {operand} in {namespace} at {}? [y/N] ",
                     self.cluster.server
                 );
                 if !is_confirmed && !prompt::confirm(&question) {
