@@ -68,11 +68,11 @@ impl Report {
         println!("== summary");
         for (name, duration, succeeded) in &self.stages {
             let verdict = if *succeeded { "ok" } else { "FAILED" };
-            println!("{name:<14} {:>7.1} s  {verdict}", duration.as_secs_f64());
+            println!("{name:<20} {:>7.1} s  {verdict}", duration.as_secs_f64());
         }
         if self.tally.ignored > 0 {
             println!(
-                "{} slow tests are not in the default run: `--suite NAME` or `--long` runs them",
+                "{} slow tests are not in the default run: `--gate`, `--due` and `--suite NAME` run them",
                 self.tally.ignored
             );
         }

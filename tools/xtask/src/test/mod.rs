@@ -1,26 +1,34 @@
 //! `cargo xtask test`: the tests, from a bare machine to one line of totals.
 //!
-//! `runner` builds and runs the test binaries with a time limit for each test. `suites` lists what is too slow for
-//! the default run, `steps` runs that, `expected` compares results with the expected failures, and `passes` lets `--long` resume.
+//! `runner` builds and runs the test binaries with a time limit for each test. `suites` lists the shards, which are too
+//! slow for the default run, and `steps` runs them. `selection` turns the arguments into a run, from `changes`, `due` and
+//! `last_passed`. `expected` compares results with the expected failures.
 
+mod changes;
+mod due;
 mod durations;
 mod expected;
-mod passes;
+mod git;
+mod last_passed;
 mod runner;
+mod selection;
 mod steps;
 mod suites;
 
 use std::process::{Command, ExitCode};
 use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use clap::Args;
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use toolchain::repository::root;
 use toolchain::{Tool, machine};
 
-use self::passes::Passes;
+use self::last_passed::LastPassed;
 use self::runner::{Run, TestBinary};
-use self::steps::{Effort, Size, Suite};
+pub(crate) use self::selection::Arguments;
+use self::selection::DefaultTests;
+use self::steps::{Effort, Shard, Size, Step};
 use crate::build::{self, cargo_succeeds, succeeds};
 use crate::report::Report;
 use crate::tally::Tally;
@@ -31,80 +39,77 @@ const END_TO_END: [&str; 3] = ["e2e", "codegen", "demo"];
 /// enough that the API servers of two cores still answer in time.
 const END_TO_END_THREADS: usize = 4;
 const OTHER_THREADS: usize = 3;
-const DEFAULT_RUN: &str = "default";
 /// How long one test of the default run may take before it fails.
 const TIME_LIMIT: Duration = Duration::from_mins(15);
 
-/// Run the tests, with all set-up.
-#[derive(Debug, Args)]
-pub(crate) struct Arguments {
-    /// Run only this slow suite; may be repeated.
-    #[arg(long, value_name = "NAME", value_parser = steps::parser(suites::ALL), group = "slow", conflicts_with = "filter")]
-    suite: Vec<&'static Suite>,
-    /// Run the default tests and then every slow suite, except what has passed on this commit.
-    #[arg(long, group = "slow", conflicts_with = "filter")]
-    long: bool,
-    /// Run the suites at their full sizes, which takes hours.
-    #[arg(long, requires = "slow")]
-    full: bool,
-    /// Give the suites new seeds, to look for unknown failures. Without this, every run has the same cases.
-    #[arg(long, requires = "slow")]
-    new_seeds: bool,
-    /// Run only the tests whose names contain this, and none of the other checks.
-    filter: Option<String>,
-}
-
-impl Arguments {
-    fn runs_checks(&self) -> bool {
-        self.suite.is_empty() && self.filter.is_none()
-    }
-
-    fn effort(&self) -> Result<Effort> {
-        let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
-        Ok(Effort {
-            size: if self.full { Size::Full } else { Size::Short },
-            seed_offset: self.new_seeds.then_some(now),
-        })
-    }
-
-    fn suites(&self) -> impl Iterator<Item = &'static Suite> {
-        let all = suites::ALL.iter().filter(|_| self.long);
-        all.chain(self.suite.iter().copied())
-    }
-}
-
 pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
-    let passes = Passes::of_checkout()?;
+    let mut last_passed = LastPassed::read(&root())?;
+    if arguments.list {
+        list_shards(&last_passed);
+        return Ok(ExitCode::SUCCESS);
+    }
+    let effort = arguments.effort()?;
+    let default_tests = arguments.default_tests()?;
+    let shards = arguments.shards(&last_passed, effort)?;
+
     let mut report = Report::default();
     let mut binaries = Vec::new();
     let built = report.stage("build", |_| {
-        binaries = set_up_and_build(arguments)?;
+        let steps: Vec<&[Step]> = shards.iter().map(|shard| shard.steps).collect();
+        binaries = set_up_and_build(&default_tests, &steps)?;
         Ok(())
     });
     if !built {
         return Ok(report.finish());
     }
 
-    let is_due = |name, size| !(arguments.long && passes.skips(name, size));
-    if arguments.suite.is_empty() && is_due(DEFAULT_RUN, Size::Short) {
-        default_run(&binaries, arguments.filter.as_deref(), &mut report);
-        if arguments.filter.is_none() {
-            passes.record(DEFAULT_RUN, Size::Short, report.has_passed())?;
+    match &default_tests {
+        DefaultTests::None => {}
+        DefaultTests::All => default_run(&binaries, None, &mut report),
+        DefaultTests::Matching(filter) => default_run(&binaries, Some(filter), &mut report),
+        DefaultTests::OfCrates(crates) => {
+            binaries.retain(|binary| crates.contains(&binary.package));
+            report.stage("tests", |tally| {
+                run_default_tests(&binaries, Kind::Other, None, tally)
+            });
         }
     }
-    let effort = arguments.effort()?;
-    // A pass with new seeds says nothing about the fixed ones, and the reverse.
-    let is_gate = !arguments.new_seeds;
-    for suite in arguments.suites() {
-        if is_gate && !is_due(suite.name, effort.size) {
-            continue;
-        }
-        let has_passed = report.stage(suite.name, |tally| suite.run(&binaries, effort, tally));
-        if is_gate {
-            passes.record(suite.name, effort.size, has_passed)?;
+    for shard in shards {
+        let started = Instant::now();
+        let has_passed = report.stage(shard.name, |tally| {
+            steps::run(shard.steps, &binaries, effort, tally)
+        });
+        if has_its_own_cases(shard, effort) {
+            last_passed.record(shard.name, effort.size, has_passed, started.elapsed())?;
         }
     }
     Ok(report.finish())
+}
+
+/// A result with other seeds or cases says nothing about the shard's own.
+fn has_its_own_cases(shard: &Shard, effort: Effort) -> bool {
+    if let Some(variable) = shard.overriding_variable() {
+        println!("this result is not recorded, because {variable} is set");
+        return false;
+    }
+    effort.seed_offset.is_none()
+}
+
+fn list_shards(last_passed: &LastPassed) {
+    for shard in suites::ALL {
+        println!("{}: {}", shard.name, shard.about);
+        println!(
+            "    tier:         {:?}, about {} min",
+            shard.tier, shard.minutes
+        );
+        if !shard.crates.is_empty() {
+            println!("    needed by:    {}", shard.crates.join(", "));
+        }
+        match last_passed.outcome(shard.name) {
+            Some(outcome) => println!("    last result:  {outcome} min"),
+            None => println!("    last result:  never"),
+        }
+    }
 }
 
 /// Measure with the fixtures of the tests.
@@ -112,44 +117,54 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
 #[command(bin_name = "cargo xtask bench", no_binary_name = true)]
 pub(crate) struct Benchmarks {
     /// The measurement; may be repeated.
-    #[arg(long, value_name = "NAME", value_parser = steps::parser(suites::BENCHMARKS), required = true)]
-    suite: Vec<&'static Suite>,
+    #[arg(long, value_name = "NAME", value_parser = measurement_names(), required = true)]
+    suite: Vec<String>,
+}
+
+fn measurement_names() -> PossibleValuesParser {
+    let all = suites::BENCHMARKS.iter();
+    PossibleValuesParser::new(
+        all.map(|measurement| PossibleValue::new(measurement.name).help(measurement.about)),
+    )
 }
 
 impl Benchmarks {
     pub(crate) fn run(self) -> Result<ExitCode> {
-        let arguments = Arguments {
-            suite: self.suite,
-            long: false,
-            full: true,
-            new_seeds: false,
-            filter: None,
+        let mut chosen = Vec::from_iter(suites::BENCHMARKS);
+        chosen.retain(|measurement| self.suite.iter().any(|name| name == measurement.name));
+        let steps: Vec<&[Step]> = chosen.iter().map(|measurement| measurement.steps).collect();
+        let binaries = set_up_and_build(&DefaultTests::None, &steps)?;
+
+        let effort = Effort {
+            size: Size::Full,
+            seed_offset: None,
         };
-        let effort = arguments.effort()?;
-        let binaries = set_up_and_build(&arguments)?;
         let mut report = Report::default();
-        for suite in arguments.suites() {
-            report.stage(suite.name, |tally| suite.run(&binaries, effort, tally));
+        for measurement in chosen {
+            report.stage(measurement.name, |tally| {
+                steps::run(measurement.steps, &binaries, effort, tally)
+            });
         }
         Ok(report.finish())
     }
 }
 
-fn set_up_and_build(arguments: &Arguments) -> Result<Vec<TestBinary>> {
-    let mut prerequisites = vec![machine::install_all(&programs(arguments))];
+fn set_up_and_build(default_tests: &DefaultTests, steps: &[&[Step]]) -> Result<Vec<TestBinary>> {
+    let runs_all = matches!(default_tests, DefaultTests::All);
+    let mut prerequisites = vec![machine::install_all(&programs(steps))];
     // On Debian, its test unpacks it without root.
-    if arguments.runs_checks() && machine::find("apt-get").is_none() {
+    if runs_all && machine::find("apt-get").is_none() {
         prerequisites.push(machine::require(&[("promtool", "prometheus")]));
     }
     let mut tools = Tool::ALL.to_vec();
     tools.retain(|tool| !tool.is_for_suite());
     tools.retain(|tool| *tool != Tool::Actionlint);
-    tools.retain(|tool| arguments.runs_checks() || !suites::FLUX_TOOLS.contains(tool));
+    tools.retain(|tool| runs_all || !suites::FLUX_TOOLS.contains(tool));
     build::with_tools(&tools, prerequisites, runner::build)
 }
 
 /// Returns the programs that this run needs from the machine, and their Debian packages.
-fn programs(arguments: &Arguments) -> Vec<(&'static str, &'static str)> {
+fn programs(steps: &[&[Step]]) -> Vec<(&'static str, &'static str)> {
     let mut programs = build::COMPILERS.to_vec();
     programs.extend([
         ("git", "git"),
@@ -164,43 +179,29 @@ fn programs(arguments: &Arguments) -> Vec<(&'static str, &'static str)> {
             ("redis-cli", "redis-tools"),
         ]);
     }
-    programs.extend(arguments.suites().flat_map(Suite::programs));
+    programs.extend(steps.iter().copied().flat_map(steps::programs));
     programs
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    EndToEnd,
+    Other,
 }
 
 /// Runs the end-to-end tests, and in the time that they spend waiting all other tests.
 fn default_run(binaries: &[TestBinary], filter: Option<&str>, report: &mut Report) {
-    let run_all = |end_to_end: bool, threads: usize, tally: &mut Tally| {
-        let chosen = |binary: &&TestBinary| END_TO_END.contains(&&*binary.package) == end_to_end;
-        binaries.iter().filter(chosen).try_for_each(|binary| {
-            let mut arguments = Vec::from_iter(filter.map(str::to_owned));
-            if filter.is_none() && binary.package == "e2e" {
-                arguments.extend(
-                    suites::SLOW_END_TO_END
-                        .iter()
-                        .map(|name| format!("--skip={name}")),
-                );
-                tally.ignored += binary.list(suites::SLOW_END_TO_END)?.len() as u64;
-            }
-            let run = Run {
-                arguments,
-                environment: Vec::new(),
-                threads,
-                time_limit: TIME_LIMIT,
-                streams: false,
-            };
-            binary.run(&run, tally)
-        })
-    };
     thread::scope(|scope| {
         let end_to_end = scope.spawn(|| {
             let mut report = Report::default();
             report.stage("end to end", |tally| {
-                run_all(true, END_TO_END_THREADS, tally)
+                run_default_tests(binaries, Kind::EndToEnd, filter, tally)
             });
             report
         });
-        report.stage("tests", |tally| run_all(false, OTHER_THREADS, tally));
+        report.stage("tests", |tally| {
+            run_default_tests(binaries, Kind::Other, filter, tally)
+        });
         if filter.is_none() {
             checks(binaries, report);
         }
@@ -209,6 +210,37 @@ fn default_run(binaries: &[TestBinary], filter: Option<&str>, report: &mut Repor
             Err(panic) => std::panic::resume_unwind(panic),
         }
     });
+}
+
+fn run_default_tests(
+    binaries: &[TestBinary],
+    kind: Kind,
+    filter: Option<&str>,
+    tally: &mut Tally,
+) -> Result<()> {
+    let is_end_to_end = kind == Kind::EndToEnd;
+    let is_chosen = |binary: &&TestBinary| END_TO_END.contains(&&*binary.package) == is_end_to_end;
+    for binary in binaries.iter().filter(is_chosen) {
+        let mut arguments = Vec::from_iter(filter.map(str::to_owned));
+        if filter.is_none() && binary.package == "e2e" {
+            let slow = suites::SLOW_END_TO_END;
+            arguments.extend(slow.iter().map(|name| format!("--skip={name}")));
+            tally.ignored += binary.list(slow)?.len() as u64;
+        }
+        let run = Run {
+            arguments,
+            environment: Vec::new(),
+            threads: if is_end_to_end {
+                END_TO_END_THREADS
+            } else {
+                OTHER_THREADS
+            },
+            time_limit: TIME_LIMIT,
+            streams: false,
+        };
+        binary.run(&run, tally)?;
+    }
+    Ok(())
 }
 
 fn checks(binaries: &[TestBinary], report: &mut Report) {

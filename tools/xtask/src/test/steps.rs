@@ -1,11 +1,10 @@
-//! Runs the steps of a suite.
+//! Runs the steps of a shard.
 
 use std::path::Path;
 use std::time::Duration;
 use std::{env, fs};
 
 use anyhow::{Result, ensure};
-use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use toolchain::Tool;
 
 use self::Step::{Benchmark, Call, Program, Properties, Scenarios, Tests, Tools, UnitTestsOf};
@@ -19,14 +18,35 @@ const TIME_LIMIT: Duration = Duration::from_mins(90);
 /// Only a [`Benchmark`] step runs a test with this in its name.
 const BENCHMARK: &str = "::benchmark_";
 
+/// A suite, or a part of one that would take more than 15 minutes.
 #[derive(Debug)]
-pub(super) struct Suite {
+pub(super) struct Shard {
+    /// `SUITE` or `SUITE/PART`.
+    pub(super) name: &'static str,
+    pub(super) about: &'static str,
+    pub(super) tier: Tier,
+    /// An estimate for the short size on two idle cores.
+    pub(super) minutes: u64,
+    /// A change of one of these needs the shard. See [`super::changes`] for the names.
+    pub(super) crates: &'static [&'static str],
+    pub(super) steps: &'static [Step],
+}
+
+/// The run that includes a shard.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Tier {
+    Gate,
+    Due,
+}
+
+#[derive(Debug)]
+pub(super) struct Measurement {
     pub(super) name: &'static str,
     pub(super) about: &'static str,
     pub(super) steps: &'static [Step],
 }
 
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Size {
     Short,
     Full,
@@ -72,48 +92,57 @@ pub(super) enum Setting {
     OwnSeed,
 }
 
-pub(super) fn parser(suites: &'static [Suite]) -> impl TypedValueParser<Value = &'static Suite> {
-    let names = suites
-        .iter()
-        .map(|suite| PossibleValue::new(suite.name).help(suite.about));
-    PossibleValuesParser::new(names).try_map(|name| {
-        suites
-            .iter()
-            .find(|suite| suite.name == name)
-            .ok_or("unknown suite")
+impl Shard {
+    pub(super) fn suite(&self) -> &'static str {
+        self.name
+            .split_once('/')
+            .map_or(self.name, |(suite, _)| suite)
+    }
+
+    /// Returns a variable of the caller that changes the cases, so that a pass says nothing about the shard.
+    pub(super) fn overriding_variable(&self) -> Option<&'static str> {
+        let variables = self.steps.iter().flat_map(Step::variables);
+        let overridable = variables.filter(|(_, setting)| !matches!(setting, Setting::Fixed(_)));
+        let mut names = overridable.map(|(name, _)| name).chain(suites::SELECTORS);
+        names.find(|name| env::var_os(name).is_some()).copied()
+    }
+}
+
+/// Returns the programs that these steps need from the machine, and their Debian packages.
+pub(super) fn programs(steps: &[Step]) -> impl Iterator<Item = (&'static str, &'static str)> {
+    steps.iter().filter_map(|step| match *step {
+        Program(name, package) => Some((name, package)),
+        _ => None,
     })
 }
 
-impl Suite {
-    pub(super) fn programs(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        self.steps.iter().filter_map(|step| match *step {
-            Program(name, package) => Some((name, package)),
-            _ => None,
-        })
-    }
-
-    pub(super) fn run(
-        &self,
-        binaries: &[TestBinary],
-        effort: Effort,
-        tally: &mut Tally,
-    ) -> Result<()> {
-        self.steps.iter().try_for_each(|step| match step {
-            Call(call) => call(),
-            Program(..) => Ok(()),
-            Tools(tools) => build::tools(tools).map(drop),
-            Benchmark(_) => step.run_tests(binaries, &[], tally),
-            Tests(.., variables)
-            | Scenarios(_, variables)
-            | UnitTestsOf(.., variables)
-            | Properties(variables) => {
-                step.run_tests(binaries, &environment(variables, effort), tally)
-            }
-        })
-    }
+pub(super) fn run(
+    steps: &[Step],
+    binaries: &[TestBinary],
+    effort: Effort,
+    tally: &mut Tally,
+) -> Result<()> {
+    steps.iter().try_for_each(|step| match step {
+        Call(call) => call(),
+        Program(..) => Ok(()),
+        Tools(tools) => build::tools(tools).map(drop),
+        Benchmark(_) | Tests(..) | Scenarios(..) | UnitTestsOf(..) | Properties(_) => {
+            step.run_tests(binaries, &environment(step.variables(), effort), tally)
+        }
+    })
 }
 
 impl Step {
+    fn variables(&self) -> Variables {
+        match *self {
+            Tests(.., variables)
+            | Scenarios(_, variables)
+            | UnitTestsOf(.., variables)
+            | Properties(variables) => variables,
+            Benchmark(_) | Program(..) | Tools(_) | Call(_) => &[],
+        }
+    }
+
     fn run_tests(
         &self,
         binaries: &[TestBinary],
@@ -214,13 +243,15 @@ fn property_modules(directory: &Path, parent: &str) -> Result<Vec<String>> {
 pub(super) fn check_ignored_tests(binaries: &[TestBinary]) -> Result<()> {
     for binary in binaries {
         for name in binary.list(&["--ignored"])? {
-            let suites = if name.contains(BENCHMARK) {
+            let steps: Vec<&Step> = if name.contains(BENCHMARK) {
                 suites::BENCHMARKS
+                    .iter()
+                    .flat_map(|measurement| measurement.steps)
+                    .collect()
             } else {
-                suites::ALL
+                suites::ALL.iter().flat_map(|shard| shard.steps).collect()
             };
-            let steps = suites.iter().flat_map(|suite| suite.steps);
-            let filters: Result<Vec<_>> = steps.map(|step| step.filters(binary)).collect();
+            let filters: Result<Vec<_>> = steps.iter().map(|step| step.filters(binary)).collect();
             ensure!(
                 filters?.concat().iter().any(|filter| name.contains(filter)),
                 "{name} in {} is ignored and belongs to no suite: add it to tools/xtask/src/test/suites.rs",

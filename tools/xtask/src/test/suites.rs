@@ -1,4 +1,4 @@
-//! The named suites: tests that are ignored by default, and default tests with more cases or a longer duration.
+//! The slow suites and their shards: tests that are ignored by default, and default tests with more cases or a longer duration.
 
 use std::process::Command;
 
@@ -10,7 +10,8 @@ use super::steps::Setting::{Fixed, OwnSeed, Seed, Sizes};
 use super::steps::Step::{
     self, Benchmark, Call, Program, Properties, Scenarios, Tests, Tools, UnitTestsOf,
 };
-use super::steps::{Setting, Suite, Variables};
+use super::steps::Tier::{Due, Gate};
+use super::steps::{Measurement, Setting, Shard, Variables};
 use crate::build::succeeds;
 use crate::image;
 
@@ -59,22 +60,157 @@ const PLANNER: Variables = &[
     ("PLANNER_CASES", Sizes(200, 1000)),
     ("PLANNER_SEED", Seed(1)),
 ];
+const FIRST_ROUNDS: Variables = &[("COMPANY_HALF", Fixed(1))];
+const LAST_ROUNDS: Variables = &[("COMPANY_HALF", Fixed(2))];
+
+/// Variables with which the caller leaves cases out or changes them, although no step sets them.
+#[rustfmt::skip]
+pub(super) const SELECTORS: &[&str] = &[
+    "APPLIER_ROUNDS", "COMPANY_ACTIONS", "DEPLOYED_CASES", "DEPLOYED_SEED", "NODE_CONFIGURATIONS", "NODE_EVENTS",
+    "PULL_REQUEST_CASES", "READERS_LAYOUTS", "READERS_MODES", "READERS_PERMISSIONS", "SIMULATION_SEED", "TEAM_CAPTURE",
+    "TEAM_SEEDS",
+];
+
+const APPLIERS: &[&str] = &["deployed", "applier-api", "applier", "cli"];
+const AUTHORS: &[&str] = &["attribution", "audit", "apiservice"];
+#[rustfmt::skip]
+const COMPANY: &[&str] = &[
+    "kustomize", "manifests", "planning", "routes", "helm", "helm-runner", "helm-service", "deployed", "applier-api", "applier", "cli",
+];
+const GIT_HOSTS: &[&str] = &["repository", "pull-requests", "receiver"];
+const PACKAGING: &[&str] = &["operator", "supervisor", "charts", "image"];
+const PLANNING: &[&str] = &["kustomize", "manifests", "planning"];
+const STORED_STATE: &[&str] = &["writer-state", "writer", "status-store"];
 
 #[rustfmt::skip]
-pub(super) static ALL: &[Suite] = &[
-    Suite { name: "end-to-end", about: "the slower end-to-end tests: outages, restarts and faults of the Git host", steps: &[
+pub(super) static ALL: &[Shard] = &[
+    Shard { name: "end-to-end", tier: Gate, minutes: 8, crates: &[],
+        about: "the slower end-to-end tests: outages, restarts and faults of the Git host", steps: &[
         Scenarios(SLOW_END_TO_END, &[]), Tests("conformance", "every_documented_field_is_explained", &[]),
     ] },
-    Suite { name: "node", about: "the image in real Pods: the manual's steps, then restarts and upgrades during edits", steps: &[
-        Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::", &[]),
+    Shard { name: "simulation", tier: Gate, minutes: 2, crates: &[],
+        about: "more seeds of conflicts and waits in the simulated branch writer", steps: &[
+        Tests("writer", "conflicts::random::more_seeds", &[("SIMULATION_SEEDS", Sizes(300, 4500)), ("SIMULATION_FIRST_SEED", Seed(1000))]),
     ] },
-    Suite { name: "gitea", about: "Gitea as the Git host", steps: &[
+    Shard { name: "company/gate", tier: Gate, minutes: 5, crates: &[],
+        about: "six everyday actions beside Argo CD", steps: &[
+        Program("ip", "iproute2"), ARGO_CD, Tests("e2e", "suite_company::a_few_actions_with_argocd", &[]),
+    ] },
+    Shard { name: "company/flux-1", tier: Due, minutes: 8, crates: COMPANY,
+        about: "the first two rounds of everyday actions after init --apply, beside Flux; prints a score", steps: &[
+        Program("ip", "iproute2"), FLUX, Tests("e2e", "suite_company::beside_flux", FIRST_ROUNDS),
+    ] },
+    Shard { name: "company/flux-2", tier: Due, minutes: 8, crates: COMPANY,
+        about: "the other rounds of everyday actions after init --apply, beside Flux; prints a score", steps: &[
+        Program("ip", "iproute2"), FLUX, Tests("e2e", "suite_company::beside_flux", LAST_ROUNDS),
+    ] },
+    Shard { name: "company/argocd-1", tier: Due, minutes: 8, crates: COMPANY,
+        about: "the first two rounds of everyday actions after init --apply, beside Argo CD; prints a score", steps: &[
+        Program("ip", "iproute2"), ARGO_CD, Tests("e2e", "suite_company::beside_argocd", FIRST_ROUNDS),
+    ] },
+    Shard { name: "company/argocd-2", tier: Due, minutes: 8, crates: COMPANY,
+        about: "the other rounds of everyday actions after init --apply, beside Argo CD; prints a score", steps: &[
+        Program("ip", "iproute2"), ARGO_CD, Tests("e2e", "suite_company::beside_argocd", LAST_ROUNDS),
+    ] },
+    Shard { name: "company/reviews-1", tier: Due, minutes: 8, crates: COMPANY,
+        about: "the first two rounds of everyday actions after init --apply, with pull requests on Gitea; prints a score", steps: &[
+        Program("ip", "iproute2"), FLUX, GITEA, Tests("e2e", "suite_company::with_pull_requests", FIRST_ROUNDS),
+    ] },
+    Shard { name: "company/reviews-2", tier: Due, minutes: 8, crates: COMPANY,
+        about: "the other rounds of everyday actions after init --apply, with pull requests on Gitea; prints a score", steps: &[
+        Program("ip", "iproute2"), FLUX, GITEA, Tests("e2e", "suite_company::with_pull_requests", LAST_ROUNDS),
+    ] },
+    Shard { name: "company/commands", tier: Due, minutes: 12, crates: COMPANY,
+        about: "special characters in every place, `pull` and `undo`", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD,
+        Tests("e2e", "suite_company::texts::", &[("TEXTS_SEED", Seed(1))]),
+        Tests("e2e", "suite_company::pull::", &[]), Tests("e2e", "suite_company::undo::", &[]),
+    ] },
+    Shard { name: "flux/applications", tier: Due, minutes: 12, crates: APPLIERS,
+        about: "the examples, the guides and one target for many applications, beside Flux", steps: &[
+        Program("ip", "iproute2"), FLUX,
+        Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "applications::flux::", &[]),
+        Tests("e2e", "applications::recorded::edits_", &[]), Tests("e2e", "applications::rollback::", &[]),
+        Tests("e2e", "guides::after_init::every_guide_", &[]), Tests("demo", "the_recording_", &[]),
+    ] },
+    Shard { name: "flux/renders", tier: Due, minutes: 10, crates: APPLIERS,
+        about: "our renders and the readers of a file, against Flux", steps: &[
+        Program("ip", "iproute2"), FLUX,
+        Tests("e2e", "deployed::flux", &[]), Tests("e2e", "deployed::expansion::flux", &[]),
+        Tests("e2e", "readers::flux_edits_stay_", &[]), Tests("e2e", "readers::flux_edits_reach_", &[]),
+    ] },
+    Shard { name: "flux/folders", tier: Due, minutes: 10, crates: APPLIERS,
+        about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
+        Program("ip", "iproute2"), FLUX, Scenarios(&["suite_flux::"], APPLIER),
+    ] },
+    Shard { name: "argocd/applications", tier: Due, minutes: 12, crates: APPLIERS,
+        about: "the examples, the guide and one target for many applications, beside Argo CD", steps: &[
+        Program("ip", "iproute2"), ARGO_CD,
+        Tests("e2e", "examples::argocd", &[]), Tests("e2e", "guides::after_init::the_guide_works_beside_argocd", &[]),
+        Tests("e2e", "applications::argocd::one_command_covers_an_app", &[]), Tests("e2e", "applications::argocd::one_command_covers_what", &[]),
+        Tests("e2e", "applications::argocd::a_chart_in_another_repository", &[]),
+    ] },
+    Shard { name: "argocd/renders", tier: Due, minutes: 10, crates: APPLIERS,
+        about: "our renders and the readers of a file, against Argo CD", steps: &[
+        Program("ip", "iproute2"), ARGO_CD,
+        Tests("e2e", "deployed::argocd", &[]), Tests("e2e", "deployed::expansion::argocd", &[]),
+        Tests("e2e", "readers::argocd_edits_stay_", &[]), Tests("e2e", "readers::argocd_edits_reach_", &[]),
+        Tests("e2e", "deployed::schemas::every_field_of_argocd", &[]),
+    ] },
+    Shard { name: "argocd/folders", tier: Due, minutes: 10, crates: APPLIERS,
+        about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
+        Program("ip", "iproute2"), ARGO_CD, Scenarios(&["suite_argocd::"], APPLIER),
+    ] },
+    Shard { name: "keep-live/pushes", tier: Due, minutes: 15, crates: &["deployed", "applier-api", "applier"],
+        about: "fixes beside releases, rollbacks, an outage and a dead operator, with Flux and Argo CD", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD,
+        Tests("e2e", "keep_live::pushes_beside_flux", &[]), Tests("e2e", "keep_live::pushes_beside_argocd", &[]),
+    ] },
+    Shard { name: "keep-live/reviews", tier: Due, minutes: 10, crates: &["deployed", "applier-api", "applier"],
+        about: "fixes that wait for a review, with Flux and Argo CD", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD, GITEA,
+        Tests("e2e", "keep_live::reviews::reviews_beside_flux", &[]), Tests("e2e", "keep_live::reviews::reviews_beside_argocd", &[]),
+    ] },
+    Shard { name: "team", tier: Due, minutes: 11, crates: &["deployed", "applier-api", "applier", "writer-state", "writer", "status-store", "source", "client"],
+        about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD,
+        Tests("e2e", "suite_team::beside_flux", TEAM), Tests("e2e", "suite_team::beside_argocd", TEAM),
+        GITEA, Tests("e2e", "suite_team::with_a_protected_branch", TEAM),
+    ] },
+    Shard { name: "node/events", tier: Due, minutes: 15, crates: PACKAGING,
+        about: "restarts and upgrades of real Pods during edits", steps: &[
+        Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::the_manual_", &[]),
+    ] },
+    Shard { name: "node/features", tier: Due, minutes: 10, crates: PACKAGING,
+        about: "authors, applications and Helm values, in real Pods", steps: &[
+        Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::authors::", &[]),
+        Tests("e2e", "suite_node::applications::", &[]), Tests("e2e", "suite_node::charts::", &[]),
+    ] },
+    Shard { name: "node/tasks", tier: Due, minutes: 15, crates: PACKAGING,
+        about: "the README and the task guides, in real Pods", steps: &[
+        Call(install_node), Call(image::build_for_tests), Tests("e2e", "suite_node::tasks::", &[]),
+    ] },
+    Shard { name: "gitea", tier: Due, minutes: 3, crates: GIT_HOSTS,
+        about: "Gitea as the Git host", steps: &[
         GITEA, Tests("testkit", "gitea::", &[]), Tests("e2e", "gitea::", &[]),
     ] },
-    Suite { name: "sops", about: "the commands with PGP, SSH, Vault, AWS KMS and key groups", steps: &[
+    Shard { name: "pull-requests", tier: Due, minutes: 10, crates: GIT_HOSTS,
+        about: "pull requests on Gitea and on stubs of four hosted services", steps: &[
+        GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
+    ] },
+    Shard { name: "wire", tier: Due, minutes: 5, crates: GIT_HOSTS,
+        about: "corrupted requests and broken connections to the Git host", steps: &[
+        Tests("e2e", "http_faults::", &[("HTTP_FAULTS", Sizes(20, 40)), ("HTTP_FAULTS_SEED", Seed(1))]),
+        Tests("e2e", "hosts::broken_connections", &[("HOSTS_ROUNDS", Sizes(4, 10)), ("HOSTS_SEED", Seed(1))]),
+        Tests("e2e", "ssh::each_edit", &[("SSH_SEED", Seed(1))]),
+        Tests("repository", "ssh_faults::a_broken_connection", &[("SSH_WIRE_SEED", Seed(1))]),
+    ] },
+    Shard { name: "sops", tier: Due, minutes: 3, crates: &["sops"],
+        about: "the commands with PGP, SSH, Vault, AWS KMS and key groups", steps: &[
         Program("ip", "iproute2"), Tests("e2e", "suite_sops::", &[]),
     ] },
-    Suite { name: "helm", about: "edits that become Helm values, with Helm 3 and Helm 4", steps: &[
+    Shard { name: "helm", tier: Due, minutes: 4, crates: &["helm", "helm-runner", "helm-service"],
+        about: "edits that become Helm values, with Helm 3 and Helm 4", steps: &[
         Tests("e2e", "helm::", &[("HELM_MAJOR", Fixed(3)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", Seed(1))]),
         UnitTestsOf("helm-runner", "download_tests::", &[("HELM_MAJOR", Fixed(3))]),
         Tests("e2e", "chart::cluster::", &[("HELM_MAJOR", Fixed(3))]),
@@ -84,93 +220,59 @@ pub(super) static ALL: &[Suite] = &[
             ("HELM_MAJOR", Fixed(4)), ("HELM_RELEASES", Sizes(20, 100)), ("HELM_CASES", Sizes(20, 100)), ("HELM_SEED", Seed(1)),
         ]),
     ] },
-    Suite { name: "pull-requests", about: "pull requests on Gitea and on stubs of four hosted services", steps: &[
-        GITEA, FLUX, Tests("e2e", "suite_pull_requests::", &[]),
-    ] },
-    Suite { name: "flux", about: "shared folders, with and without a claim, against Flux's controllers", steps: &[
-        FLUX, Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "deployed::flux", &[]),
-        Tests("e2e", "applications::flux::", &[]), Tests("e2e", "applications::recorded::edits_", &[]),
-        Tests("e2e", "applications::rollback::", &[]), Tests("e2e", "guides::after_init::every_guide_", &[]),
-        Program("ip", "iproute2"), Tools(&[Tool::Kustomize]),
-        Tests("e2e", "deployed::expansion::flux", &[]),
-        Tests("e2e", "readers::flux_edits_stay_", &[]), Tests("e2e", "readers::flux_edits_reach_", &[]),
-        Tests("demo", "the_recording_", &[]), Scenarios(&["suite_flux::"], APPLIER),
-    ] },
-    Suite { name: "argocd", about: "shared folders, with and without a claim, against Argo CD's controller", steps: &[
-        Program("ip", "iproute2"), ARGO_CD,
-        Tests("e2e", "examples::argocd", &[]), Tests("e2e", "deployed::argocd", &[]),
-        Tests("e2e", "guides::after_init::the_guide_works_beside_argocd", &[]),
-        Tests("e2e", "applications::argocd::one_command_covers_an_app", &[]), Tests("e2e", "applications::argocd::one_command_covers_what", &[]),
-        Tests("e2e", "applications::argocd::a_chart_in_another_repository", &[]),
-        Tests("e2e", "deployed::expansion::argocd", &[]),
-        Tests("e2e", "readers::argocd_edits_stay_", &[]), Tests("e2e", "readers::argocd_edits_reach_", &[]),
-        Tests("e2e", "deployed::schemas::every_field_of_argocd", &[]), Scenarios(&["suite_argocd::"], APPLIER),
-    ] },
-    Suite { name: "team", about: "random actions of people and controllers, and faults, beside Flux and Argo CD", steps: &[
-        Program("ip", "iproute2"), FLUX, ARGO_CD,
-        Tests("e2e", "suite_team::beside_flux", TEAM), Tests("e2e", "suite_team::beside_argocd", TEAM),
-        GITEA, Tests("e2e", "suite_team::with_a_protected_branch", TEAM),
-    ] },
-    Suite { name: "company", about: "everyday actions after init --apply, beside Flux and Argo CD; prints a score", steps: &[
-        Program("ip", "iproute2"), FLUX, ARGO_CD,
-        Tests("e2e", "suite_company::beside_flux", &[]), Tests("e2e", "suite_company::beside_argocd", &[]),
-        Tests("e2e", "suite_company::texts::", &[("TEXTS_SEED", Seed(1))]), Tests("e2e", "suite_company::pull::", &[]), Tests("e2e", "suite_company::undo::", &[]),
-        GITEA, Tests("e2e", "suite_company::with_pull_requests", &[]),
-    ] },
-    Suite { name: "keep-live", about: "fixes beside releases, rollbacks, reviews, an outage and a dead operator, with Flux and Argo CD", steps: &[
-        Program("ip", "iproute2"), FLUX, ARGO_CD,
-        Tests("e2e", "keep_live::pushes_beside_flux", &[]), Tests("e2e", "keep_live::pushes_beside_argocd", &[]),
-        GITEA, Tests("e2e", "keep_live::reviews::reviews_beside_flux", &[]), Tests("e2e", "keep_live::reviews::reviews_beside_argocd", &[]),
-    ] },
-    Suite { name: "simulation", about: "more seeds of conflicts and waits in the simulated branch writer", steps: &[
-        Tests("writer", "conflicts::random::more_seeds", &[("SIMULATION_SEEDS", Sizes(300, 4500)), ("SIMULATION_FIRST_SEED", Seed(1000))]),
-    ] },
-    Suite { name: "replicas", about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
+    Shard { name: "replicas", tier: Due, minutes: 6, crates: PACKAGING,
+        about: "ten failovers between two replicas, with and without the Redis journal", steps: &[
         Tests("e2e", "suite_replicas::", &[]),
     ] },
-    Suite { name: "upgrade", about: "a Helm upgrade from the first release", steps: &[
+    Shard { name: "upgrade", tier: Due, minutes: 2, crates: &["crds", "charts"],
+        about: "a Helm upgrade from the first release", steps: &[
         Tests("e2e", "suite_upgrade::", &[]),
     ] },
-    Suite { name: "rolling-update", about: "upgrades from an earlier commit: a rolling one, and others with unpushed edits, pauses and pull requests", steps: &[
+    Shard { name: "rolling-update", tier: Due, minutes: 15, crates: &["operator", "supervisor", "charts", "writer-state", "writer", "status-store"],
+        about: "upgrades from an earlier commit: a rolling one, and others with unpushed edits, pauses and pull requests", steps: &[
         FLUX, GITEA, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[("HELM_MAJOR", Fixed(3))]),
     ] },
-    Suite { name: "admission", about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
+    Shard { name: "admission", tier: Due, minutes: 3, crates: AUTHORS,
+        about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
         Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", Seed(1))]),
     ] },
-    Suite { name: "attribution", about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
+    Shard { name: "attribution", tier: Due, minutes: 3, crates: AUTHORS,
+        about: "authors of 1,000 concurrent edits, and the audit endpoint under overload", steps: &[
         Tests("e2e", "suite_attribution::", &[]),
     ] },
-    Suite { name: "kills", about: "four series of kill -9 of the operator", steps: &[
+    Shard { name: "kills", tier: Due, minutes: 5, crates: STORED_STATE,
+        about: "four series of kill -9 of the operator", steps: &[
         Tests("e2e", "kills::", &[("SEED", Seed(1))]), Tests("e2e", "kills::", &[("SEED", Seed(2))]),
         Tests("e2e", "kills::", &[("SEED", Seed(3))]), Tests("e2e", "kills::", &[("SEED", Seed(4))]),
     ] },
-    Suite { name: "journal", about: "kills of a branch writer, and its fsync calls under strace", steps: &[
+    Shard { name: "journal", tier: Due, minutes: 2, crates: STORED_STATE,
+        about: "kills of a branch writer, and its fsync calls under strace", steps: &[
         Program("strace", "strace"),
         Tests("writer", "writer::kills::", &[("JOURNAL_KILLS", Sizes(50, 200)), ("JOURNAL_SEED", Seed(1))]),
         Tests("writer", "writer::trace::", &[]),
     ] },
-    Suite { name: "wire", about: "corrupted requests and broken connections to the Git host", steps: &[
-        Tests("e2e", "http_faults::", &[("HTTP_FAULTS", Sizes(20, 40)), ("HTTP_FAULTS_SEED", Seed(1))]),
-        Tests("e2e", "hosts::broken_connections", &[("HOSTS_ROUNDS", Sizes(4, 10)), ("HOSTS_SEED", Seed(1))]),
-        Tests("e2e", "ssh::each_edit", &[("SSH_SEED", Seed(1))]),
-        Tests("repository", "ssh_faults::a_broken_connection", &[("SSH_WIRE_SEED", Seed(1))]),
-    ] },
-    Suite { name: "contention", about: "two other writers push every second", steps: &[
+    Shard { name: "contention", tier: Due, minutes: 2, crates: &[],
+        about: "two other writers push every second", steps: &[
         Tests("e2e", "contention::", &[("CONTENTION_SECONDS", Sizes(40, 120))]),
     ] },
-    Suite { name: "branches", about: "writes to fifty branches", steps: &[
+    Shard { name: "branches", tier: Due, minutes: 2, crates: &[],
+        about: "writes to fifty branches", steps: &[
         Tests("e2e", "many_branches::", &[("MANY_BRANCHES_SECONDS", Sizes(30, 60))]),
     ] },
-    Suite { name: "sources", about: "a remote source cluster that fails and returns, and types that vanish", steps: &[
+    Shard { name: "sources", tier: Due, minutes: 4, crates: &["source", "client"],
+        about: "a remote source cluster that fails and returns, and types that vanish", steps: &[
         Tests("e2e", "suite_sources::", &[]),
     ] },
-    Suite { name: "soak", about: "minutes of steady use without growth", steps: &[
+    Shard { name: "soak", tier: Due, minutes: 4, crates: &[],
+        about: "minutes of steady use without growth", steps: &[
         Tests("e2e", "soak::", &[("SOAK_SECONDS", Sizes(180, 600)), ("SOAK_SEED", Seed(1))]),
     ] },
-    Suite { name: "differential", about: "every generated case through both the branch writer and `plan`", steps: &[
+    Shard { name: "differential", tier: Due, minutes: 5, crates: PLANNING,
+        about: "every generated case through both the branch writer and `plan`", steps: &[
         Tests("operator", "parity::", &[("PARITY_STEP", Fixed(1)), ("PLANNER_CASES", Sizes(40, 200))]),
     ] },
-    Suite { name: "properties", about: "more cases of each property test", steps: &[
+    Shard { name: "properties", tier: Due, minutes: 10, crates: &["yaml", "sops"],
+        about: "more cases of each property test", steps: &[
         Properties(MANY_CASES),
         Tests("crds", "decode::", MANY_CASES),
         Tests("manifests", "plan_properties::", MANY_CASES),
@@ -178,62 +280,73 @@ pub(super) static ALL: &[Suite] = &[
         Tests("writer", "cycle::", &[("PROPTEST_CASES", Sizes(200, 1000)), PROPTEST_SEED]),
         Tests("writer", "applies::", &[("PROPTEST_CASES", Sizes(1000, 4000)), PROPTEST_SEED]),
     ] },
-    Suite { name: "planner", about: "more generated cases for each rule of the planner", steps: &[
-        Tests("differential", "plain_folders::", PLANNER), Tests("differential", "kustomize_folders::", PLANNER),
+    Shard { name: "planner/plain", tier: Due, minutes: 5, crates: PLANNING,
+        about: "more generated plain folders for each rule of the planner", steps: &[
+        Tests("differential", "plain_folders::", PLANNER),
+    ] },
+    Shard { name: "planner/kustomize", tier: Due, minutes: 13, crates: PLANNING,
+        about: "the same for kustomize folders, and for the end of an override", steps: &[
+        Tests("differential", "kustomize_folders::", PLANNER),
         Tests("e2e", "overrides::property::", &[("OVERRIDES_CASES", Sizes(200, 1000)), ("OVERRIDES_SEED", Seed(1000))]),
     ] },
-    Suite { name: "kustomize", about: "more generated folders against kustomize's library", steps: &[
+    Shard { name: "kustomize", tier: Due, minutes: 10, crates: PLANNING,
+        about: "more generated folders against kustomize's library", steps: &[
         Tests("differential", "kustomize::", KUSTOMIZE),
         Tests("differential", "kustomize_undo::", KUSTOMIZE),
         Tests("differential", "kustomize_releases::", KUSTOMIZE),
         Tests("differential", "kustomize_base_changes::", KUSTOMIZE),
         Tests("differential", "reuse::", KUSTOMIZE),
     ] },
-    Suite { name: "limits", about: "files and folders at their size limits", steps: &[
+    Shard { name: "limits", tier: Due, minutes: 2, crates: &[],
+        about: "files and folders at their size limits", steps: &[
         Tests("operator", "above_the_read_limit", &[]), Tests("manifests", "a_folder_that_is_too_large", &[]),
     ] },
-    Suite { name: "corpus", about: "edits of every YAML file in the pinned Go modules", steps: &[
+    Shard { name: "corpus", tier: Due, minutes: 5, crates: &["yaml"],
+        about: "edits of every YAML file in the pinned Go modules", steps: &[
         Tests("differential", "corpus::", &[]),
     ] },
-    Suite { name: "fuzz", about: "random input for each fuzz target", steps: &[
+    Shard { name: "fuzz", tier: Due, minutes: 5, crates: &["yaml"],
+        about: "random input for each fuzz target", steps: &[
         Tests("differential", "fuzz::", &[("FUZZ_SECONDS", Sizes(60, 600)), ("FUZZ_SEED", Seed(1))]),
         Tests("differential", "commit_templates::", &[("TEMPLATE_CASES", Sizes(5000, 20_000)), ("TEMPLATE_SEED", Seed(1))]),
     ] },
-    Suite { name: "recorded", about: "the recorded kinds and defaults against the pinned API server, which it compiles", steps: &[
+    Shard { name: "recorded", tier: Due, minutes: 2, crates: &["codegen"],
+        about: "the recorded kinds and defaults against the pinned API server, which it compiles", steps: &[
         UnitTestsOf("codegen", "match_the_pinned_api_server", &[]),
     ] },
-    Suite { name: "licences", about: "licences, banned crates and sources, with cargo-deny", steps: &[
+    Shard { name: "licences", tier: Due, minutes: 1, crates: &["Cargo.lock"],
+        about: "licences, banned crates and sources, with cargo-deny", steps: &[
         Call(check_licences),
     ] },
 ];
 
 /// The measurements of `cargo xtask bench --suite`.
 #[rustfmt::skip]
-pub(super) static BENCHMARKS: &[Suite] = &[
-    Suite { name: "flux", about: "how long Flux leaves an edit reverted, and how much a claim delays an apply", steps: &[
+pub(super) static BENCHMARKS: &[Measurement] = &[
+    Measurement { name: "flux", about: "how long Flux leaves an edit reverted, and how much a claim delays an apply", steps: &[
         FLUX, Benchmark("suite_flux::alone::benchmark_"), Benchmark("suite_flux::unclaimed::benchmark_"),
     ] },
-    Suite { name: "argocd", about: "the same for Argo CD", steps: &[
+    Measurement { name: "argocd", about: "the same for Argo CD", steps: &[
         Program("ip", "iproute2"), ARGO_CD,
         Benchmark("suite_argocd::alone::benchmark_"), Benchmark("suite_argocd::unclaimed::benchmark_"),
     ] },
-    Suite { name: "keep-live", about: "reverted fixes and the time of a release, with and without spec.keepLive", steps: &[
+    Measurement { name: "keep-live", about: "reverted fixes and the time of a release, with and without spec.keepLive", steps: &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
         Benchmark("keep_live::benchmark::benchmark_flux"), Benchmark("keep_live::benchmark::benchmark_argocd"),
     ] },
-    Suite { name: "applications", about: "one target for 30 and for 300 applications", steps: &[
+    Measurement { name: "applications", about: "one target for 30 and for 300 applications", steps: &[
         Benchmark("applications::recorded::benchmark_"),
     ] },
-    Suite { name: "authors", about: "commits and CPU for ten authors who edit in turn", steps: &[
+    Measurement { name: "authors", about: "commits and CPU for ten authors who edit in turn", steps: &[
         Benchmark("author_windows::"),
     ] },
-    Suite { name: "capture", about: "the requests that busy controllers and restarts cause", steps: &[
+    Measurement { name: "capture", about: "the requests that busy controllers and restarts cause", steps: &[
         Benchmark("capture_costs::"),
     ] },
-    Suite { name: "pull-requests", about: "the API requests for one edit, and for 200 idle pull requests", steps: &[
+    Measurement { name: "pull-requests", about: "the API requests for one edit, and for 200 idle pull requests", steps: &[
         Benchmark("suite_pull_requests::benchmark_"),
     ] },
-    Suite { name: "views", about: "the time to list 5,000 previews, and delay and memory with 200 watchers", steps: &[
+    Measurement { name: "views", about: "the time to list 5,000 previews, and delay and memory with 200 watchers", steps: &[
         Benchmark("suite_views::"),
     ] },
 ];
@@ -275,4 +388,11 @@ fn check_licences() -> Result<()> {
     let mut deny = Command::new(RustProgram::CARGO_DENY.ensure()?);
     deny.args(["check", "bans", "licenses", "sources"]);
     succeeds(deny.current_dir(root()))
+}
+
+#[test]
+fn no_shard_is_meant_to_take_more_than_15_minutes() {
+    for shard in ALL {
+        assert!(shard.minutes <= 15, "split {}", shard.name);
+    }
 }

@@ -23,7 +23,7 @@ mod site;
 mod texts;
 mod undo;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use testkit::appliers::ArgoCd;
 use testkit::tools::expected_failures::ExpectedFailures;
 
@@ -33,6 +33,9 @@ use self::applier::Applier;
 use self::score::Score;
 use self::site::Site;
 use crate::applications::company::Remote;
+
+/// How many rounds the first of the two shards plays.
+const FIRST_HALF: usize = 2;
 
 /// Plays the actions of a comma-separated list, or all.
 fn play(applier: Applier, only: Option<&str>, protected: Option<Remote>) -> Result<()> {
@@ -52,10 +55,15 @@ fn play(applier: Applier, only: Option<&str>, protected: Option<Remote>) -> Resu
     let is_played =
         |action: &&action::Action| runs(action) && (only.is_none() || names.contains(&action.name));
     let rounds = Vec::from_iter(
-        ROUNDS
+        chosen_rounds()?
             .iter()
             .map(|round| Vec::from_iter(round.iter().filter(is_played))),
     );
+
+    if rounds.iter().all(Vec::is_empty) {
+        eprintln!("these rounds have none of the chosen actions");
+        return Ok(());
+    }
 
     let expected = ExpectedFailures::read()?;
     let mut site = Site::start_with(applier, rounds.concat(), protected)?;
@@ -71,6 +79,16 @@ fn play(applier: Applier, only: Option<&str>, protected: Option<Remote>) -> Resu
     score.check(applier, &expected)
 }
 
+/// A round stays whole, because some faults need a neighbour.
+fn chosen_rounds() -> Result<&'static [&'static [action::Action]]> {
+    match std::env::var("COMPANY_HALF").ok().as_deref() {
+        None => Ok(ROUNDS),
+        Some("1") => Ok(&ROUNDS[..FIRST_HALF]),
+        Some("2") => Ok(&ROUNDS[FIRST_HALF..]),
+        Some(other) => bail!("COMPANY_HALF is {other:?}, but must be 1 or 2"),
+    }
+}
+
 fn chosen_actions() -> Option<String> {
     std::env::var("COMPANY_ACTIONS").ok()
 }
@@ -84,6 +102,14 @@ fn a_few_actions_with_flux() -> Result<()> {
         ),
         None,
     )
+}
+
+#[test]
+#[ignore = "suite company"]
+fn a_few_actions_with_argocd() -> Result<()> {
+    ArgoCd::prepare_and_isolate()?;
+    let actions = "image,variable-of-the-base,new-secret,password,chart-replicas,chart-variable";
+    play(Applier::ArgoCd, Some(actions), None)
 }
 
 #[test]
