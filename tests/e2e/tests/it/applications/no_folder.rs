@@ -119,20 +119,23 @@ fn a_target_for_one_folder_is_offered_what_it_lacks(company: &Company) -> Result
 
 fn a_crd_that_lacks_a_setting_stops_init(company: &Company) -> Result<()> {
     let crd = "crd/gittargets.configbutler.ai";
-    let field = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/overrides";
-    let kept = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/later";
+    // No validation rule of the CRD names this field, so it can be taken away.
+    let parent =
+        "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/keepLive/properties";
+    let (field, kept) = (&format!("{parent}/timeout"), &format!("{parent}/later"));
     let rename = |from: &str, to: &str| {
         let patch = json!([{"op": "move", "from": from, "path": to}]);
         company.run(&format!("kubectl patch {crd} --type=json -p '{patch}'"))?;
         let name = to.rsplit('/').next().unwrap_or_default();
-        let explain = format!("kubectl explain gittarget.spec.{name} > /dev/null && echo served");
+        let explain =
+            format!("kubectl explain gittarget.spec.keepLive.{name} > /dev/null && echo served");
         company.wait_for(&explain, "served")
     };
 
     rename(field, kept)?;
     let said = init(company, "--apply --yes")?;
     ensure!(
-        said.contains("spec.overrides") && said.contains("upgrade the operator"),
+        said.contains("spec.keepLive.timeout") && said.contains("upgrade the operator"),
         "{said}"
     );
     rename(kept, field)
