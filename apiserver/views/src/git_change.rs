@@ -212,8 +212,6 @@ fn status(row: &Row, content: Content, is_copy: bool, is_lost: bool) -> Status {
     };
     let cause = cause.as_ref();
     let result = row.result_beside(is_lost);
-    let is_reverted =
-        row.liveness == Some(Liveness::Reverted) || row.result() == EditResult::Reverted;
     Status {
         result: row.report.edit.as_ref().map(|_| on_the_wire(result)),
         deployed: (row.result_in_git() == EditResult::Deployed).then_some(true),
@@ -221,7 +219,7 @@ fn status(row: &Row, content: Content, is_copy: bool, is_lost: bool) -> Status {
             Some(Liveness::KeptUntil(until)) => Some(format!("{:.0}", timestamp(until))),
             Some(Liveness::Reverted | Liveness::Released(_)) | None => None,
         },
-        reverted: is_reverted.then_some(true),
+        reverted: row.is_reverted().then_some(true),
         lost: None,
         diff: match content {
             Content::Shown => row.diff().to_owned(),

@@ -14,6 +14,8 @@ pub(crate) trait Whereabouts {
     fn has_yielded(&self) -> bool;
     /// Unlike other waits, this one ends only when somebody acts.
     fn waits_for_failed_release(&self) -> bool;
+    /// Returns how to take the edit out of Git, if its applier has failed on it and taken it out of the cluster.
+    fn advice_after_rollback(&self) -> Option<String>;
     /// Returns whether its cause is still of interest. That of an edit that has yielded says what has replaced it.
     fn needs_explanation(&self) -> bool;
     fn words(&self) -> String;
@@ -47,6 +49,15 @@ impl Whereabouts for Status {
     fn waits_for_failed_release(&self) -> bool {
         self.state == State::Pending
             && self.issue.as_deref() == Some(IssueKind::HelmReleaseFailed.as_str())
+    }
+
+    fn advice_after_rollback(&self) -> Option<String> {
+        let is_rolled_back = self.is(EditResult::NotDeployed) && self.reverted == Some(true);
+        let commit = self.commit.as_ref().filter(|_| is_rolled_back)?;
+        Some(format!(
+            "its applier has failed on that commit and put the old value back, but not in Git; \
+             if the edit is the cause, set a value that works, or run git revert {commit:.7} in a clone"
+        ))
     }
 
     fn needs_explanation(&self) -> bool {

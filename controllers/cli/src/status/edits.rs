@@ -160,7 +160,9 @@ impl Edit {
         if self.differs || self.at.needs_explanation() {
             notes.extend(self.message.iter().chain(&self.remedy).cloned());
         }
-        if self.at.is(EditResult::NotDeployed) {
+        if let Some(advice) = self.at.advice_after_rollback() {
+            notes.push(advice);
+        } else if self.at.is(EditResult::NotDeployed) {
             notes.push(format!(
                 "its applier fails on that commit; if the edit is the cause, run {}",
                 command("undo")
@@ -181,6 +183,10 @@ impl Edit {
         if let Some(until) = self.kept_until.as_ref().filter(|_| !self.at.has_ended()) {
             let way_out = match self.state {
                 State::Proposed => "undo the edit or close its pull request",
+                // `undo` needs the values, which are recorded only once a plan has checked them.
+                State::Pending if self.reason.is_some() && self.values.is_empty() => {
+                    "set the old value again"
+                }
                 _ => "undo the edit",
             };
             notes.push(format!("kept live until {until} at least; a sync does not remove it, so {way_out} to take it back"));

@@ -35,6 +35,7 @@ const CODES: &str = "Exit codes:
   1  failed
   2  invalid input or kubeconfig
   3  nothing is changed: no such edit is known, a value is not recorded, the field has changed since,
+     the edit to undo is rolled back and only in Git,
      or the edit to repeat has yielded to a commit that is not deployed yet
   4  nothing is changed, because you have not confirmed it";
 
@@ -142,8 +143,12 @@ fn run(
     };
     let is_in_place =
         destination.cluster.server == cluster.server && destination.namespace == namespace;
-    let if_unchanged =
-        record::why_not_repeatable(&edits).filter(|_| action == Action::Repeat && is_in_place);
+    let if_unchanged = match action {
+        Action::Repeat => record::why_not_repeatable(&edits).filter(|_| is_in_place),
+        Action::Undo => edits
+            .iter()
+            .find_map(|edit| edit.status.advice_after_rollback()),
+    };
     destination.change(action, &edits, arguments.yes, if_unchanged.as_deref())
 }
 

@@ -27,24 +27,39 @@ pub enum EditResult {
 }
 
 impl Row {
-    /// Returns where the edit is. What the cluster has comes before what Git has.
+    /// Returns where the edit is.
     pub fn result(&self) -> EditResult {
-        let all = || self.standings.iter().map(|(_, standing)| *standing);
-        let has_ended = !self.standings.is_empty() && self.standings.len() >= self.values().len();
-        if all().any(|it| it == Standing::Reverted) {
-            EditResult::Reverted
-        } else if has_ended && all().all(|it| it == Standing::Undone) {
-            EditResult::Undone
-        } else if has_ended {
-            EditResult::Replaced
-        } else if self.liveness == Some(Liveness::Reverted) && self.standings.is_empty() {
-            EditResult::Reverted
-        } else {
-            self.result_in_git()
+        match (self.result_in_cluster(), self.result_in_git()) {
+            // A rollback has reverted it, and will not bring it back. Git has the value that fails.
+            (Some(EditResult::Reverted), EditResult::NotDeployed) => EditResult::NotDeployed,
+            (in_cluster, in_git) => in_cluster.unwrap_or(in_git),
         }
     }
 
-    /// The same, for an edit that the comparison with Git may have found to be lost.
+    /// Returns whether the applier has put an old value back.
+    pub fn is_reverted(&self) -> bool {
+        self.liveness == Some(Liveness::Reverted)
+            || self.result_in_cluster() == Some(EditResult::Reverted)
+    }
+
+    /// Returns `None` while the cluster has the edit.
+    fn result_in_cluster(&self) -> Option<EditResult> {
+        let all = || self.standings.iter().map(|(_, standing)| *standing);
+        let has_ended = !self.standings.is_empty() && self.standings.len() >= self.values().len();
+        if all().any(|it| it == Standing::Reverted) {
+            Some(EditResult::Reverted)
+        } else if has_ended && all().all(|it| it == Standing::Undone) {
+            Some(EditResult::Undone)
+        } else if has_ended {
+            Some(EditResult::Replaced)
+        } else if self.liveness == Some(Liveness::Reverted) && self.standings.is_empty() {
+            Some(EditResult::Reverted)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the result of an edit that the comparison with Git may have found to be lost.
     pub fn result_beside(&self, is_lost: bool) -> EditResult {
         // An edit of an unwatched object counts as lost too, but may still be live.
         let is_watched = self

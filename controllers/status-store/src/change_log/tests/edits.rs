@@ -83,6 +83,10 @@ fn the_result_follows_the_applier_and_the_later_writes() {
     assert_eq!(results(&log), [Reverted]);
     assert_eq!(after_write("green", false), Committed);
 
+    recorder.note_progress(&Some(Rollout::Failed));
+    assert_eq!(after_write("blue", false), NotDeployed);
+    assert_eq!(after_write("green", false), NotDeployed);
+
     for (rollout, result) in [(Rollout::Failed, NotDeployed), (Rollout::Done, Deployed)] {
         recorder.note_progress(&Some(rollout));
         assert_eq!(results(&log), [result]);

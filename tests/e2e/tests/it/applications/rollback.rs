@@ -75,6 +75,20 @@ fn an_unrelated_edit_waits_until_a_save_asks_for_it(company: &Company) -> Result
         .map(drop)
 }
 
+fn an_edit_that_is_rolled_back_is_said_to_be_in_git(company: &Company) -> Result<()> {
+    let status = "kubectl reverser status -n data | tr -s ' \n' ' '";
+    let said = company.wait_to_read(Some("ada"), status, "not deployed, committed")?;
+    ensure!(said.contains("git revert"), "{said}");
+
+    let undo = "kubectl reverser undo deploy/cache -n data --yes 2>&1 || echo exit $?";
+    let said = company.run_as("ada", undo)?;
+    ensure!(
+        said.contains("git revert") && said.contains("exit 3"),
+        "{said}"
+    );
+    Ok(())
+}
+
 fn an_edit_of_every_failed_value_frees_the_others(company: &Company) -> Result<()> {
     company.run_as("ada", "kubectl scale deploy/cache -n data --replicas=7")?;
     let said = save(company, "--own")?;
@@ -111,6 +125,7 @@ fn no_edit_deploys_a_failed_release_again_unasked() -> Result<()> {
         wait_for_rollback(&company, 3)?;
         an_unrelated_edit_waits_until_a_save_asks_for_it(&company)?;
         wait_for_rollback(&company, 5)?;
+        an_edit_that_is_rolled_back_is_said_to_be_in_git(&company)?;
         an_edit_of_every_failed_value_frees_the_others(&company)
     };
     company.explain(scenario())

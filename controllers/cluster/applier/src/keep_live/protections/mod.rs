@@ -24,7 +24,7 @@ use model::{
     ApplierOwner, CommitId, GitBranchKey, Millis, RepoPath, ResourceId, ServedType, TargetKey, Uid,
 };
 use serde_json::Value;
-use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, Row, RowKey};
+use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, Rollout, Row, RowKey};
 use writer::effect::LiveReference;
 
 use self::edit::{Protection, Stage};
@@ -423,13 +423,12 @@ impl Protections {
                 let until = object.first_kept_at.unwrap_or(earliest) + target.timeout;
                 for edit in &object.edits {
                     let is_kept = edit.is_protected() && object.applier.is_some();
-                    let liveness = match edit.is_reverted {
-                        true => Some(Liveness::Reverted),
-                        false if is_kept => Some(Liveness::KeptUntil(until)),
-                        false => edit
-                            .landed()
-                            .and_then(|it| it.rollout)
-                            .map(Liveness::Released),
+                    let rollout = edit.landed().and_then(|landed| landed.rollout);
+                    let liveness = match (edit.is_reverted, rollout) {
+                        (true, Some(Rollout::Failed)) => rollout.map(Liveness::Released),
+                        (true, _) => Some(Liveness::Reverted),
+                        (false, _) if is_kept => Some(Liveness::KeptUntil(until)),
+                        (false, _) => rollout.map(Liveness::Released),
                     };
                     rows.extend(edit.row.map(|row| ((key.clone(), row), liveness)));
                 }
