@@ -537,6 +537,7 @@ CommitRequest:
   - {path: "spec.gitTargetRef.namespace", type: "string", list: references}
   - {path: "spec.message", type: "string", list: field table}
   - {path: "spec.whenNothingToCommit", type: "string", enum: ["Resolve", "CommitEmpty"], default: "Resolve", list: field table}
+  - {path: "spec.whenReleaseFailed", type: "string", enum: ["Wait", "Retry"], list: field table}
   - {path: "spec.window", type: "Object", list: field table}
   - {path: "spec.window.attach", type: "string", enum: ["CurrentOrNext", "Next"], default: "CurrentOrNext", list: field table}
   - {path: "spec.window.attachTimeout", type: "string", default: "5s", list: field table}
