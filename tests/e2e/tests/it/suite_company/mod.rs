@@ -108,7 +108,7 @@ fn a_few_actions_with_flux() -> Result<()> {
 #[ignore = "suite company"]
 fn a_few_actions_with_argocd() -> Result<()> {
     ArgoCd::prepare_and_isolate()?;
-    let actions = "image,variable-of-the-base,new-secret,password,chart-replicas,chart-variable";
+    let actions = "image,variable-of-the-base,expose,password,chart-replicas,chart-variable";
     play(Applier::ArgoCd, Some(actions), None)
 }
 
