@@ -183,15 +183,19 @@ impl Edit {
         if let Some(until) = self.kept_until.as_ref().filter(|_| !self.at.has_ended()) {
             let way_out = match self.state {
                 State::Proposed => "undo the edit or close its pull request",
-                // `undo` needs the values, which are recorded only once a plan has checked them.
-                State::Pending if self.reason.is_some() && self.values.is_empty() => {
-                    "set the old value again"
-                }
+                _ if self.waits_without_old_values() => "set the old value again",
                 _ => "undo the edit",
             };
             notes.push(format!("kept live until {until} at least; a sync does not remove it, so {way_out} to take it back"));
         }
         notes
+    }
+
+    /// `undo` needs the old values, which are recorded only once a plan has checked them for secrets.
+    fn waits_without_old_values(&self) -> bool {
+        let is_masked = |values: &FieldValues| values.old_masked == Some(true);
+        let lacks_values = self.values.is_empty() || self.values.iter().any(is_masked);
+        self.state == State::Pending && self.reason.is_some() && lacks_values
     }
 
     fn changes_only_an_order(&self) -> bool {

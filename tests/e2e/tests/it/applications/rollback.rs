@@ -10,6 +10,7 @@ use super::flux::{FETCH, bootstrap};
 
 const FOLDER: &str = "apps/cache/staging/";
 const FLAG: &str = "--retry-failed-release";
+const STATUS_IN_ONE_LINE: &str = "kubectl reverser status -n data | tr -s ' \n' ' '";
 /// No Pod becomes ready, so an upgrade that waits for one fails.
 const RELEASE: &str = r#"sed -i 's/tag: "1.1"/tag: "1.2"/' apps/cache/staging/values.yaml
 printf '  upgrade: {disableWait: false, timeout: 5s, remediation: {remediateLastFailure: true}}\n  rollback: {disableWait: true}\n' >> apps/cache/staging/values.yaml"#;
@@ -53,11 +54,8 @@ fn an_unrelated_edit_waits_until_a_save_asks_for_it(company: &Company) -> Result
         "apps/worker/staging/",
     )?;
     company.assert_unwritten("128mb")?;
-    company.wait_to_read(
-        Some("ada"),
-        "kubectl reverser status -n data",
-        "kept live until",
-    )?;
+    let said = company.wait_to_read(Some("ada"), STATUS_IN_ONE_LINE, "kept live until")?;
+    ensure!(said.contains("set the old value again"), "{said}");
 
     let undo = "kubectl reverser undo deploy/cache -n data --yes 2>&1 || true";
     let said = company.run_as("ada", undo)?;
@@ -76,8 +74,7 @@ fn an_unrelated_edit_waits_until_a_save_asks_for_it(company: &Company) -> Result
 }
 
 fn an_edit_that_is_rolled_back_is_said_to_be_in_git(company: &Company) -> Result<()> {
-    let status = "kubectl reverser status -n data | tr -s ' \n' ' '";
-    let said = company.wait_to_read(Some("ada"), status, "not deployed, committed")?;
+    let said = company.wait_to_read(Some("ada"), STATUS_IN_ONE_LINE, "not deployed, committed")?;
     ensure!(said.contains("git revert"), "{said}");
 
     let undo = "kubectl reverser undo deploy/cache -n data --yes 2>&1 || echo exit $?";
