@@ -13,7 +13,8 @@ if ldd "$helm" >/dev/null 2>&1; then
     exit 1
 fi
 install -D -m 0755 "$helm" "$root/helm"
-libraries=$(ldd "$binary" | grep -o '/[^ ]*' || true)
+# The image has no cache of the loader, so it needs Debian's libraries, not those of a compiler that is installed elsewhere.
+libraries=$(LD_LIBRARY_PATH="/lib/$(uname -m)-linux-gnu" ldd "$binary" | grep -o '/[^ ]*' || true)
 for library in $libraries; do
     install -D -m 0755 "$library" "$root$library"
 done
