@@ -300,6 +300,7 @@ GitTarget:
   - {path: "status.retention.retainedDocuments", type: "integer", required: true, list: status}
   - {path: "status.appliedBy", type: "string", enum: ["Flux", "ArgoCD", "None"], list: status}
   - {path: "status.sharing", type: "Object", list: status}
+  - {path: "status.sharing.namespaces", type: "[]string", list: status}
   - {path: "status.sharing.appliedCommit", type: "string", list: status}
   - {path: "status.sharing.appliers", type: "[]Object", list: status}
   - {path: "status.sharing.appliers[].build", type: "Object", list: status}
