@@ -13,6 +13,8 @@ use serde_json::{Value, json};
 use crate::objects::{APP, NAMESPACE, Objects, WEB, document, texts};
 
 pub(crate) const NAME: &str = "shop";
+/// The objects that the chart renders.
+pub(crate) const OUTPUT: [&str; 2] = [APP, WEB];
 
 /// Helm, and the release that it has stored. Clones share both.
 #[derive(Clone, Default)]

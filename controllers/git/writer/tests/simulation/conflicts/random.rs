@@ -95,7 +95,7 @@ fn more_seeds_keep_the_rules() {
         .into_iter()
         .filter(|it| it.is_listed(&list));
     // Their stored histories stand for these seeds.
-    let failing = Vec::from_iter(listed.map(|history| history.seed));
+    let failing = Vec::from_iter(listed.filter_map(|history| history.seed));
     check(
         (first..first + count).filter(|seed| !failing.contains(seed)),
         with_conflicts,

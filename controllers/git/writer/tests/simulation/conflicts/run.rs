@@ -20,7 +20,7 @@ use crate::journal::Disk;
 use crate::layout::Layout;
 use crate::objects::{APP, WEB};
 use crate::simulation::{Setup, Simulation, author};
-use crate::{target, watch};
+use crate::{chart, target, watch};
 
 const FLUX: &str = "system:serviceaccount:flux-system:kustomize-controller";
 const ADMIN: &str = "admin";
@@ -116,12 +116,16 @@ impl Run {
             Step::Revert => self.revert(),
             Step::Notice => self.send(BranchMessage::PushNotice),
             Step::Cycle => self.cycle(),
+            Step::List => self.list_if_requested(),
             Step::Pass(millis) => self.pass(millis),
             Step::Flush => self.flush(WINDOW),
             Step::Apply if self.sim.setup.has_pipeline => {
                 self.apply((self.sim.artifact + 1).min(self.sim.git.tip()));
             }
             Step::Apply => self.apply(self.sim.git.tip()),
+            Step::ApplyBeforeHelm => self.apply_before_helm(),
+            Step::HelmDeploys => self.deploy_release(),
+            Step::ApplyWithoutSync => self.apply_without_sync(),
             Step::Heal => self.apply(self.sim.artifact),
             Step::Exclude => self.exclude(),
             Step::Begin(fault) => self.set_fault(fault, true),
@@ -332,6 +336,44 @@ impl Run {
         self.observe();
     }
 
+    fn apply_before_helm(&mut self) {
+        let commit = self.sim.git.tip();
+        let mut others = self.sim.git.objects(commit);
+        others.extend(self.sim.cluster.state());
+        others.retain(|name, _| !chart::OUTPUT.contains(&name.as_str()));
+
+        self.apply_objects(commit, others.keys().map(String::as_str));
+        self.report_applied(commit);
+    }
+
+    fn deploy_release(&mut self) {
+        self.apply_objects(self.sim.artifact, chart::OUTPUT);
+        self.observe();
+    }
+
+    fn apply_without_sync(&mut self) {
+        let commit = self.sim.git.tip();
+        let objects = self.sim.deployed_by(commit);
+        assert_eq!(objects, self.sim.cluster.state(), "it needs a sync");
+
+        self.sim.api.helm.upgrade(&objects);
+        self.report_applied(commit);
+    }
+
+    fn apply_objects<'a>(&mut self, commit: usize, names: impl IntoIterator<Item = &'a str>) {
+        for name in names {
+            self.write((FLUX, Role::Other), name, |sim| {
+                sim.apply_object(commit, name);
+            });
+        }
+    }
+
+    fn report_applied(&mut self, commit: usize) {
+        self.sim.artifact = commit;
+        self.sim.apply_without_effect(commit);
+        self.observe();
+    }
+
     fn exclude(&mut self) {
         // A cycle that has started keeps its settings.
         self.cycle();
@@ -466,7 +508,11 @@ impl Run {
         }
 
         self.sim.end_cycle();
-        if self.sim.needs_resync() {
+        self.list_if_requested();
+    }
+
+    fn list_if_requested(&mut self) {
+        if self.checkpoint.is_none() && self.sim.needs_resync() {
             self.sim.list_with_history(true);
         }
         self.observe();

@@ -36,12 +36,21 @@ pub(super) enum Step {
     Notice,
     /// The requested cycle runs.
     Cycle,
+    /// The watches deliver the snapshots that the writer has asked for. A later cycle plans them.
+    List,
     /// Time passes, in which no cycle ends.
     Pass(Millis),
     /// The window closes, and the cycles that follow run.
     Flush,
     /// Flux applies the tip, or the pipeline the next commit.
     Apply,
+    /// The applier reports the tip as applied, and the release stays as it is until [`Step::HelmDeploys`].
+    ApplyBeforeHelm,
+    /// Helm upgrades the release to the applied commit.
+    HelmDeploys,
+    /// The applier reports the tip as applied and writes nothing, as Argo CD does if the cluster matches it.
+    /// So an editor stays the only owner of a field.
+    ApplyWithoutSync,
     /// Flux applies the same commit again.
     Heal,
     Exclude,

@@ -9,7 +9,7 @@ use writer::applier::{AppliedRevision, ApplierReport, OperationFacts};
 use super::{Operation, Simulation};
 use crate::layout::Layout;
 use crate::objects::{APP, NAMESPACE, Objects, WEB, served};
-use crate::target;
+use crate::{chart, target};
 
 impl Simulation {
     /// Does the dispatcher's next step. Like Flux's source, it offers the newest commit of the branch.
@@ -114,7 +114,7 @@ impl Simulation {
             data.extend(kept);
         }
 
-        if self.setup.layout == Layout::Helm {
+        if self.setup.layout == Layout::Helm && chart::OUTPUT.contains(&name) {
             self.api.helm.upgrade(&objects);
         }
         self.cluster
