@@ -214,11 +214,7 @@ impl Observer {
 
     fn next_poll(&self) -> Option<Instant> {
         let neighbours = self.watched_neighbours().len();
-        // One list reads all applications.
-        let count = match self.subject.roots {
-            Some(_) => 1,
-            None => self.state.borrow().findings.appliers.len() + neighbours,
-        };
+        let count = self.applier_requests();
         if count == 0 && self.subject.claimed.is_none() {
             return None;
         }
@@ -231,12 +227,21 @@ impl Observer {
         } else {
             IDLE_INTERVAL
         };
-        let interval = interval + INTERVAL_PER_APPLIER * u32::try_from(count).unwrap_or(u32::MAX);
+        let interval = interval + margin_for(count);
         let poll = self.polled_at.map_or_else(Instant::now, |at| at + interval);
         Some(
             self.next_listing()
                 .map_or(poll, |listing| listing.min(poll)),
         )
+    }
+
+    /// Returns how many requests a poll takes. One list reads all applications.
+    fn applier_requests(&self) -> usize {
+        let neighbours = self.watched_neighbours().len();
+        match self.subject.roots {
+            Some(_) => 1,
+            None => self.state.borrow().findings.appliers.len() + neighbours,
+        }
     }
 
     /// Returns the neighbours while the folder has no applier. Afterwards, a deletion has their state read in time.
@@ -441,4 +446,9 @@ impl Observer {
             self.host.wake_target(&self.subject.target).await;
         }
     }
+}
+
+/// Returns what so many requests add to an interval.
+fn margin_for(requests: usize) -> Duration {
+    INTERVAL_PER_APPLIER * u32::try_from(requests).unwrap_or(u32::MAX)
 }
