@@ -20,6 +20,7 @@ use status_store::{
 
 use crate::Views;
 use crate::applier_status::Applier;
+use crate::processed::Processed;
 use crate::time::{text, timestamp};
 
 /// The `BranchStatus` resource.
@@ -176,6 +177,9 @@ struct Target {
     refused: Vec<String>,
     /// How many objects could not be written.
     refused_count: usize,
+    /// How far its changes have their results. It moves whenever the target has nothing left to do, and is absent before that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    processed: Option<Processed>,
 }
 
 /// The columns after the name; those with priority 1 are shown with `-o wide`.
@@ -471,7 +475,7 @@ fn status(view: &BranchView) -> Status {
         targets: view
             .targets
             .iter()
-            .map(|(key, target)| target_of(&key.to_string(), target))
+            .map(|(key, target)| target_of(&key.to_string(), target, view.processed.get(key)))
             .collect(),
     };
     match &view.publication {
@@ -521,7 +525,11 @@ fn pull_request(view: &BranchView) -> Option<PullRequest> {
     })
 }
 
-fn target_of(name: &str, target: &status_store::TargetView) -> Target {
+fn target_of(
+    name: &str,
+    target: &status_store::TargetView,
+    processed: Option<&status_store::Processed>,
+) -> Target {
     let (folder, issues) = match &target.folder {
         FolderState::NotChecked => ("NotChecked", &[][..]),
         FolderState::Accepted => ("Accepted", &[][..]),
@@ -541,6 +549,7 @@ fn target_of(name: &str, target: &status_store::TargetView) -> Target {
             .map(ToString::to_string)
             .collect(),
         refused_count: issues.len() + counts.map(|(_, count)| count).sum::<usize>(),
+        processed: processed.and_then(|processed| Processed::of(processed, target)),
     }
 }
 

@@ -18,6 +18,7 @@ mod names;
 pub mod placement_preview;
 pub mod placement_review;
 pub mod plan_source;
+mod processed;
 mod projector;
 mod queue;
 pub mod refusal_explanation;

@@ -241,6 +241,7 @@ fn view(buffered_bytes: usize) -> BranchView {
         journal: JournalState::Healthy,
         pull_request: None,
         last_push: None,
+        processed: std::collections::BTreeMap::new(),
         targets: Default::default(),
     }
 }

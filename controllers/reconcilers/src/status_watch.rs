@@ -399,6 +399,7 @@ mod tests {
             journal: JournalState::Healthy,
             pull_request: None,
             last_push: None,
+            processed: BTreeMap::new(),
             targets: targets.iter().map(of).collect(),
         }
     }

@@ -41,6 +41,8 @@ pub struct BranchView {
     /// The last push that the server accepted.
     pub last_push: Option<PushView>,
     pub targets: BTreeMap<TargetKey, TargetView>,
+    /// How far each target is. Not part of its view, because a change of that updates the GitTarget's status.
+    pub processed: BTreeMap<TargetKey, crate::Processed>,
     /// The appliers whose claims the targets name.
     pub appliers: BTreeMap<model::ClaimKey, crate::ApplierView>,
 }

@@ -16,6 +16,7 @@ mod edited_value;
 pub mod explanation;
 mod for_editor;
 pub mod metrics;
+pub mod processed;
 pub mod publish;
 pub mod pull_request_view;
 pub mod shared_view;
@@ -37,6 +38,7 @@ pub use change::{
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
 pub use edited_value::{EditedValue, Kept, Standing};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
+pub use processed::Processed;
 pub use publish::{Publisher, Reader};
 pub use pull_request_view::{
     BranchRecord, Overruled, PullRequestFailure, PullRequestLink, PullRequestProgress,

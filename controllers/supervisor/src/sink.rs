@@ -61,6 +61,20 @@ impl Sink for BranchSink {
         Box::pin(async move { answer(self.0.notify(message).await) })
     }
 
+    fn delivered_up_to(
+        &self,
+        target: TargetKey,
+        collection: Collection,
+        version: u64,
+    ) -> BoxFuture<'_, Handover> {
+        let message = BranchMessage::DeliveredUpTo {
+            target,
+            collection,
+            version,
+        };
+        Box::pin(async move { answer(self.0.notify(message).await) })
+    }
+
     fn intake_paused(&self) -> bool {
         self.0.intake_paused()
     }

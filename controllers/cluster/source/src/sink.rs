@@ -39,6 +39,16 @@ pub trait Sink: Send + Sync + 'static {
         Box::pin(std::future::ready(Handover::Accepted))
     }
 
+    /// Reports that everything which follows from the events up to a resourceVersion has been handed over.
+    fn delivered_up_to(
+        &self,
+        _target: TargetKey,
+        _collection: Collection,
+        _version: u64,
+    ) -> BoxFuture<'_, Handover> {
+        Box::pin(std::future::ready(Handover::Accepted))
+    }
+
     /// Returns whether the sink has paused intake; reported as the reason why a watch waits.
     fn intake_paused(&self) -> bool;
 

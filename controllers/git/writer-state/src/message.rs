@@ -54,6 +54,12 @@ pub enum BranchMessage {
     Snapshot(Box<Snapshot>),
     /// The state of one object of a folder that people own.
     State(Box<model::ObjectState>),
+    /// A watch has sent everything that follows from its events up to a resourceVersion.
+    DeliveredUpTo {
+        target: TargetKey,
+        collection: Collection,
+        version: u64,
+    },
     /// A target is on the branch, with these settings from now on.
     ConfigureTarget(Box<TargetConfig>),
     /// A target is about to leave: publish its changes without waiting for the window or the push interval.

@@ -43,6 +43,11 @@ pub(crate) fn view(state: &BranchState) -> BranchView {
         pull_request: None,
         last_push: state.last_push().cloned(),
         appliers: state.applier_views(),
+        processed: state
+            .targets()
+            .all()
+            .map(|(key, target)| (key.clone(), target.mark.processed.clone()))
+            .collect(),
         targets: state
             .targets()
             .all()

@@ -59,6 +59,7 @@ fn view(publication: Publication) -> BranchView {
         journal: JournalState::Healthy,
         pull_request: None,
         last_push: None,
+        processed: std::collections::BTreeMap::new(),
         targets: Default::default(),
     }
 }

@@ -132,6 +132,7 @@ fn branch_view(target: TargetView, publication: Publication) -> Arc<BranchView> 
         journal: JournalState::Healthy,
         pull_request: None,
         last_push: None,
+        processed: BTreeMap::new(),
         targets: BTreeMap::from([(key(), target)]),
     })
 }

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::author::Held;
 use super::connection::CollectionApi;
 use super::cursor::{Ticket, Unaccepted};
+use super::delivered::DeliveredReports;
 use super::history::HistoryOutcome;
 use super::replay::ObjectSet;
 use super::run::{CollectionWatch, Ended, Flow, WatchEnd};
@@ -36,6 +37,7 @@ pub(super) struct Pipeline {
     pub(super) held: Held,
     pub(super) versions: Versions,
     unaccepted: Unaccepted,
+    pub(super) reports: DeliveredReports,
     /// Where to read the history before the first snapshot; empty afterwards.
     pub(super) resume: Vec<ResumePoint>,
     /// Whether the running replay only checks that the cluster still has what was delivered.
@@ -51,10 +53,18 @@ impl Pipeline {
             held: Held::default(),
             versions: Versions::default(),
             unaccepted: Unaccepted::default(),
+            reports: DeliveredReports::default(),
             resume,
             is_verifying: false,
             detecting: None,
         }
+    }
+
+    /// Returns when to report how far it has delivered, and that resourceVersion. A held change delays the report.
+    pub(super) fn next_report(&self) -> Option<(Instant, u64)> {
+        let is_empty = self.held.is_empty() && self.in_flight.is_empty();
+        let due_at = self.reports.due_at().filter(|_| is_empty);
+        due_at.zip(self.session.reached())
     }
 }
 
@@ -184,6 +194,15 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.check(result.ok_or(Ended::Terminal(WatchEnd::Stopped))?)
     }
 
+    pub(super) async fn report_delivered(&self, pipeline: &mut Pipeline, version: u64) -> Flow {
+        pipeline.reports.note_sent();
+        let (target, collection) = (self.target.clone(), self.collection.clone());
+        let sending = self.sink.delivered_up_to(target, collection, version);
+        let sending = self.waiting_for(WRITER, sending);
+        let result = self.cancel.run_until_cancelled(sending).await;
+        self.check(result.ok_or(Ended::Terminal(WatchEnd::Stopped))?)
+    }
+
     fn admit(&self, delivery: &mut Delivery) -> bool {
         self.appliers
             .capture
@@ -307,6 +326,7 @@ impl<A: CollectionApi> CollectionWatch<A> {
             self.check(result)?;
         }
         pipeline.session.accepted(receipt);
+        pipeline.reports.note_news();
         pipeline.versions.accept_listed();
         (pipeline.resume, pipeline.is_verifying) = (Vec::new(), false);
         self.cursor.send_modify(|cursor| cursor.gap = history.gap);

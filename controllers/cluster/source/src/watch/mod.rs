@@ -16,6 +16,7 @@ mod controller_owned;
 pub(crate) mod cursor;
 mod decode;
 mod deliver;
+mod delivered;
 mod edits;
 mod history;
 mod initial_events;

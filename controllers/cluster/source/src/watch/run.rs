@@ -375,11 +375,13 @@ impl<A: CollectionApi> CollectionWatch<A> {
         idle_timeout: Duration,
     ) -> Flow<WatchEvent> {
         loop {
+            let report = pipeline.next_report();
             tokio::select! {
                 biased;
                 () = self.stop.cancelled() => return Err(Ended::Terminal(WatchEnd::Stopped)),
                 Some(result) = pipeline.in_flight.next() => self.on_handover(pipeline, result)?,
                 Some(held) = pipeline.held.next() => Box::pin(self.send(pipeline, held)).await?,
+                version = when_due(report) => Box::pin(self.report_delivered(pipeline, version)).await?,
                 event = tokio::time::timeout(idle_timeout, stream.next()) => return match event {
                     Ok(Some(event)) => Ok(event?),
                     Ok(None) => Err(Ended::Closed),
@@ -430,6 +432,9 @@ impl<A: CollectionApi> CollectionWatch<A> {
             .author
             .observe(&mut pipeline.versions, &event, is_initial, now);
         let created = created_at(&event);
+        if !matches!(event, WatchEvent::Bookmark { .. }) {
+            pipeline.reports.note_news();
+        }
         match pipeline.session.on_event(event) {
             Step::Collected { received } => self.progress.replaying(received),
             Step::Skipped(skip) => {
@@ -450,6 +455,14 @@ impl<A: CollectionApi> CollectionWatch<A> {
         self.report_adoption(pipeline).await?;
         Ok(None)
     }
+}
+
+async fn when_due(report: Option<(Instant, u64)>) -> u64 {
+    let Some((at, version)) = report else {
+        return std::future::pending().await;
+    };
+    Box::pin(tokio::time::sleep_until(at)).await;
+    version
 }
 
 fn outcome(skip: Skip) -> EventOutcome {

@@ -168,6 +168,7 @@ struct RecordingSink {
     closed: AtomicBool,
     /// As the last snapshot has it.
     has_complete_history: AtomicBool,
+    delivered_up_to: Mutex<Vec<u64>>,
     /// Changes that are enqueued and not accepted; `None` accepts at once.
     waiting: Mutex<Option<Vec<oneshot::Sender<()>>>>,
 }
@@ -244,6 +245,16 @@ impl Sink for RecordingSink {
         self.take(format!("forget {collection}")).boxed()
     }
 
+    fn delivered_up_to(
+        &self,
+        _: TargetKey,
+        _: Collection,
+        version: u64,
+    ) -> BoxFuture<'_, Handover> {
+        self.delivered_up_to.lock().unwrap().push(version);
+        future::ready(Handover::Accepted).boxed()
+    }
+
     fn intake_paused(&self) -> bool {
         self.paused.load(Ordering::SeqCst)
     }
@@ -293,6 +304,7 @@ impl WatchFixture {
         api.answers.lock().unwrap().extend(answers);
         let (received, receiver) = mpsc::unbounded_channel();
         let branch = Arc::new(RecordingSink {
+            delivered_up_to: Mutex::default(),
             received,
             paused: AtomicBool::new(false),
             resumed: Notify::new(),

@@ -247,6 +247,12 @@ impl Changes {
         });
     }
 
+    /// Returns whether a change or a snapshot of a target has no outcome yet.
+    pub(super) fn has_open(&self, target: &model::TargetKey) -> bool {
+        let mut open = self.open.values().chain(self.snapshots.values());
+        open.any(|it| it.report.target == *target)
+    }
+
     pub(super) fn take_writes(&mut self) -> Vec<LaterWrite> {
         std::mem::take(&mut self.writes)
     }

@@ -24,6 +24,7 @@ mod overrides;
 mod pauses;
 mod permit;
 mod persons;
+mod processed;
 mod prune_limit;
 mod recovery;
 mod refused;
@@ -296,6 +297,7 @@ impl BranchState {
         self.report_dropped(&mut effects);
         self.request_permit_if_due(now, &mut effects);
         self.cycle.pass(now);
+        self.advance_marks();
         self.end_if_done(now, &mut effects);
         effects
     }
@@ -396,6 +398,15 @@ impl BranchState {
                 self.take_delivery(now, *accepted, false);
             }
             BranchMessage::State(state) => self.take_state(*state),
+            BranchMessage::DeliveredUpTo {
+                target,
+                collection,
+                version,
+            } => {
+                if let Some(target) = self.targets.get_mut(&target) {
+                    target.mark.note_delivered(collection, version);
+                }
+            }
             BranchMessage::Snapshot(snapshot) => self.take_snapshot(now, *snapshot),
             BranchMessage::ConfigureTarget(config) => {
                 let before = self.targets.config(&config.key);

@@ -134,6 +134,7 @@ impl Recovery {
             | BranchMessage::EvictRecovered { .. }
             | BranchMessage::Record(..)
             | BranchMessage::Adoption { .. }
+            | BranchMessage::DeliveredUpTo { .. }
             | BranchMessage::ForgetCollection { .. } => {
                 if !self.is_unresolved {
                     return Some(message);

@@ -64,6 +64,7 @@ pub struct TargetState {
     scanned_at: Option<CommitId>,
     /// Whether a write was refused although the scan before it accepted the folder.
     pub(super) refused_by_write: bool,
+    pub(crate) mark: super::processed::Mark,
     /// Whether it is about to leave the branch.
     is_draining: bool,
 }
@@ -224,6 +225,7 @@ impl Targets {
         state.retained.remove(collection);
         state.snapshots.take(collection);
         state.forget_states(collection);
+        state.mark.forget(collection);
         state
             .unchecked_controller_owned
             .retain(|id, _| !collection.holds(id));
@@ -378,6 +380,7 @@ impl TargetState {
             unchecked_controller_owned: BTreeMap::new(),
             scanned_at: None,
             refused_by_write: false,
+            mark: super::processed::Mark::default(),
             is_draining: false,
         }
     }

@@ -249,3 +249,19 @@ async fn a_resync_during_the_first_read_of_history_starts_it_again() {
         ["recovered DELETE gone", "snapshot [] at 20"]
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_reports_a_version_only_once_no_change_waits_for_its_author() {
+    let events = vec![added("a", 1), end(2), added("b", 3), deleted("a", 5)];
+    let mut fixture = WatchFixture::attributed([Answer::Stream(events)], Some(&resolver()));
+    let branch = Arc::clone(&fixture.branch);
+    let reported = || branch.delivered_up_to.lock().unwrap().clone();
+
+    assert_eq!(fixture.delivered().await, ["snapshot [a] at 2"]);
+    assert!(reported().iter().all(|version| *version == 2));
+
+    tokio::time::sleep(Duration::from_secs(60)).await;
+    assert_eq!(fixture.delivered().await.len(), 2);
+    assert_eq!(reported().last(), Some(&5));
+    assert!(reported().len() <= 2, "a quiet watch reports nothing");
+}

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use model::{ClaimKey, TargetKey};
+use model::{ClaimKey, CommitId, TargetKey};
 use status_store::{ApplierView, ApplyPhase, ApplyReason, MAX_LEFTOVERS, ReadRequest, SharedView};
 
 use super::{Applier, Applies, BranchFacts, Control, Phase, Reasons};
@@ -38,6 +38,20 @@ impl Applies {
             left_out: left_out
                 .map(|(id, owner)| (id.clone(), owner.clone()))
                 .collect(),
+        })
+    }
+
+    pub(in crate::state) fn oldest_applied(&self, target: &TargetKey) -> Option<&CommitId> {
+        let observed = self.get(target)?.observed.get(target)?;
+        observed.oldest_applied(&self.tips)
+    }
+
+    /// Returns whether a change or a snapshot of a target is parked, or its observer has a request to answer.
+    pub(in crate::state) fn is_classifying(&self, target: &TargetKey) -> bool {
+        self.get(target).is_some_and(|applier| {
+            let observed = applier.observed.get(target);
+            applier.parked.iter().any(|it| it.target() == target)
+                || observed.is_some_and(super::Observed::awaits_answer)
         })
     }
 

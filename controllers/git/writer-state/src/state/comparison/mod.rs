@@ -55,6 +55,15 @@ impl Comparisons {
         self.unknown.values().any(|why| *why == Unknown::NotApplied)
     }
 
+    /// Returns whether an object is still to be compared. One that waits for its applier is not.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.queued.is_empty()
+            || !self.blocking_base.is_empty()
+            || !self.awaiting_state.is_empty()
+            || !self.in_flight.is_empty()
+            || self.applied.is_some()
+    }
+
     fn outdate(&mut self, objects: impl IntoIterator<Item = ResourceId>) {
         for id in objects {
             self.queued.insert(id.clone());

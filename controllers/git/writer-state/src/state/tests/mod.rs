@@ -5,6 +5,7 @@ mod controller_owned;
 mod eviction;
 mod outcomes;
 mod permits;
+mod processed;
 mod properties;
 mod refused;
 mod refused_folder;

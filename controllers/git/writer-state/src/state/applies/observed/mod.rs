@@ -100,6 +100,10 @@ impl Observed {
         self.wanted_appliers.insert(owner.cloned(), number);
     }
 
+    pub(super) fn awaits_answer(&self) -> bool {
+        self.answered < self.request
+    }
+
     pub(super) fn read_request(&self) -> ReadRequest {
         ReadRequest {
             number: self.request,
