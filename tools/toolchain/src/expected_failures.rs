@@ -13,14 +13,7 @@ const KINDS: [&str; 4] = ["company", "oracle", "simulation", "test"];
 
 /// The cases that fail today, each with its fault.
 #[derive(Debug, Default)]
-pub struct ExpectedFailures(BTreeMap<String, Entry>);
-
-#[derive(Debug)]
-struct Entry {
-    fault: String,
-    /// Whether the case may also pass.
-    is_race: bool,
-}
+pub struct ExpectedFailures(BTreeMap<String, String>);
 
 /// A result, compared with the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +23,7 @@ pub enum Verdict<'a> {
     Expected(&'a str),
     /// It has failed, and is not listed.
     NewFailure,
-    /// It has passed, and is listed as always failing.
+    /// It has passed, and is listed.
     Fixed,
 }
 
@@ -58,13 +51,12 @@ impl ExpectedFailures {
 
     fn add(&mut self, line: &str, fault: String) -> Result<()> {
         ensure!(!fault.is_empty(), "name the fault in a comment above it");
-        let mut words = Vec::from_iter(line.split_whitespace());
-        let is_race = words.pop_if(|last| *last == "race").is_some();
+        let words = Vec::from_iter(line.split_whitespace());
         ensure!(
             matches!(words[..], [kind, _, ..] if KINDS.contains(&kind)),
             "expected one of {KINDS:?}, and then a case"
         );
-        let earlier = self.0.insert(words.join(" "), Entry { fault, is_race });
+        let earlier = self.0.insert(words.join(" "), fault);
         ensure!(earlier.is_none(), "it repeats an entry");
         Ok(())
     }
@@ -78,10 +70,10 @@ impl ExpectedFailures {
     /// Compares the result of a case with the list.
     pub fn verdict(&self, case: &str, has_failed: bool) -> Verdict<'_> {
         match (self.0.get(case), has_failed) {
-            (Some(entry), true) => Verdict::Expected(&entry.fault),
-            (Some(entry), false) if !entry.is_race => Verdict::Fixed,
+            (Some(fault), true) => Verdict::Expected(fault),
+            (Some(_), false) => Verdict::Fixed,
             (None, true) => Verdict::NewFailure,
-            (_, false) => Verdict::Passed,
+            (None, false) => Verdict::Passed,
         }
     }
 
@@ -102,10 +94,9 @@ mod tests {
 
     #[test]
     fn a_case_must_fail_exactly_as_listed() -> Result<()> {
-        let list = ExpectedFailures::parse("# A\n# fault.\ntest a  always\ntest a flaky race\n")?;
+        let list = ExpectedFailures::parse("# A\n# fault.\ntest a  always\n")?;
         let verdicts = |case| [false, true].map(|has_failed| list.verdict(case, has_failed));
         assert_eq!(verdicts("test a always"), [Fixed, Expected("A fault.")]);
-        assert_eq!(verdicts("test a flaky"), [Passed, Expected("A fault.")]);
         assert_eq!(verdicts("test a other"), [Passed, NewFailure]);
         Ok(())
     }
@@ -115,8 +106,8 @@ mod tests {
         for text in [
             "# A fault.\n\ntest a b\n",
             "# A fault.\ntests a b\n",
-            "# A fault.\ntest race\n",
-            "# A fault.\ntest a b\ntest a b race\n",
+            "# A fault.\ntest\n",
+            "# A fault.\ntest a b\ntest a b\n",
         ] {
             assert!(ExpectedFailures::parse(text).is_err(), "{text}");
         }

@@ -23,6 +23,8 @@ pub(super) struct Action {
     pub(super) release: Release,
     /// Set if `release` ends the override of the edit. This one follows, and finds none of our lines.
     pub(super) second_release: Option<Release>,
+    /// The applier that is made to revert the last step before its commit, because that edit is not protected.
+    pub(super) reverted_by: Option<Applier>,
     pub(super) only: Option<Applier>,
     pub(super) only_route: Option<Route>,
 }
@@ -116,6 +118,7 @@ pub(super) const fn row(
         is_excluded: false,
         release: Release(release, NEXT_IMAGE),
         second_release: None,
+        reverted_by: None,
         only,
         only_route: None,
     }
@@ -124,6 +127,11 @@ pub(super) const fn row(
 impl Action {
     pub(super) const fn beside(mut self, applier: Applier) -> Self {
         self.only = Some(applier);
+        self
+    }
+
+    pub(super) const fn reverted_by(mut self, applier: Applier) -> Self {
+        self.reverted_by = Some(applier);
         self
     }
 

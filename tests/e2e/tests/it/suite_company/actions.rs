@@ -106,7 +106,8 @@ pub(super) static ROUNDS: &[&[Action]] = &[
         row("service-account", Mail, &[Edit("kubectl create serviceaccount sender; kubectl set serviceaccount deploy/web sender")], Kept, Has("ServiceAccount/sender", "kind=ServiceAccount"))
             .and(Has(WEB, "serviceAccountName=sender")),
         row("force-sync", Mail, &[Edit("kubectl annotate configmap/flags force-sync=1767225600")], Ignored, Has("ConfigMap/flags", "force-sync=1767225600")).excluded(),
-        row("rotate-a-secret", Billing, &[Edit(r#"kubectl patch secret/database -p '{"stringData":{"password":"rotated"}}'"#)], Kept, Has("Secret/database", "password=cm90YXRlZA==")).hiding("cm90YXRlZA"),
+        row("rotate-a-secret", Billing, &[Edit(r#"kubectl patch secret/database -p '{"stringData":{"password":"rotated"}}'"#)], Kept, Has("Secret/database", "password=cm90YXRlZA==")).hiding("cm90YXRlZA")
+            .reverted_by(Flux),
         row("substituted-host", Gateway, &[Edit("kubectl set env deploy/web UPSTREAM=api.example.org")], Kept, Has(WEB, "=api.example.org")),
         row("chart-image-below-inline", Search, &[Edit(HOT_FIX)], Kept, FIXED),
         row("chart-without-a-value", Cache, &[Edit(r#"kubectl patch deploy/web -p '{"spec":{"minReadySeconds":30}}'"#)], Told, Has(WEB, "minReadySeconds=30")).beside(ArgoCd),
@@ -117,9 +118,9 @@ pub(super) static ROUNDS: &[&[Action]] = &[
         row("remove-a-key", Mail, &[Edit(r#"kubectl patch configmap/flags -p '{"data":{"digest":null}}'"#)], Kept, Lacks("ConfigMap/flags", "digest")),
         row("expose", Mail, &[Edit("kubectl expose deploy/web --port=80")], Kept, Has("Service/web", ".port=80")),
         row("debugging-deployment", Mail, &[Edit("kubectl create deployment debug --image=example.com/debug:1.0"), Edit("kubectl delete deployment debug --wait=false")],
-            Kept, Gone("Deployment/debug")),
+            Kept, Gone("Deployment/debug")).reverted_by(ArgoCd),
         row("revoked-binding", Mail, &[Admin("kubectl create rolebinding incident --clusterrole=admin --user=visitor"), Admin("kubectl delete rolebinding incident --wait=false")],
-            Kept, Gone("RoleBinding/incident")),
+            Kept, Gone("RoleBinding/incident")).reverted_by(ArgoCd),
         row("label-a-namespace", Mail, &[Admin("kubectl label namespace $NAME mesh=enabled")], Told, Has("Namespace/", "mesh=enabled")),
         row("reverted-dashboard-edit", Mail, &[Edit("kubectl set env deploy/web TRACE=all --field-manager=node-fetch"), Push("git revert -n $(git log -1 --format=%H apps/$NAME)")],
             Ignored, Has(WEB, "[TRACE].value=all")),
@@ -131,7 +132,8 @@ pub(super) static ROUNDS: &[&[Action]] = &[
         row("chart-memory-limit", Cache, &[Edit("kubectl set resources deploy/web --limits=memory=1Gi")], Kept, Has(WEB, "limits.memory=1Gi")),
         row("chart-fix-before-an-apply", Cache, &[EditBeforeApply(DEBUG)], Kept, DEBUGS).beside(Flux),
         row("new-beside-a-chart", Cache, &[Edit(NEW_CONFIG), Edit(r#"kubectl patch configmap/notes -p '{"data":{"state":"read"}}'"#)], Kept, Has("ConfigMap/notes", "state=read")),
-        row("deleted-beside-a-chart", Search, &[Edit(NEW_CONFIG), Edit("kubectl delete configmap notes --wait=false")], Kept, Gone("ConfigMap/notes")),
+        row("deleted-beside-a-chart", Search, &[Edit(NEW_CONFIG), Edit("kubectl delete configmap notes --wait=false")], Kept, Gone("ConfigMap/notes"))
+            .reverted_by(ArgoCd),
     ],
     PLACES,
     // The remote file arrives last. If it stopped every new object, it would hide what else happens to those.

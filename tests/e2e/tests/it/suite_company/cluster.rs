@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 use testkit::{Kubectl, Process, Workbench};
+
+use super::barrier::LastWrites;
 
 /// Each scalar of an object as `PATH=VALUE`. A list item with a name has that in place of its index.
 pub(super) type Fields = BTreeSet<String>;
@@ -72,7 +74,7 @@ pub(super) struct Event {
     pub(super) version: u64,
     pub(super) namespace: String,
     pub(super) object: String,
-    /// `None` for a deletion.
+    /// `None` for a deletion, also for one that has only begun.
     pub(super) fields: Option<Fields>,
     /// A workload's Pod template, in which the order of lists counts too.
     pub(super) template: Value,
@@ -134,24 +136,59 @@ impl Cluster {
     /// Returns all events so far, in order for each kind.
     pub(super) fn history(&self) -> Result<Vec<Event>> {
         let mut events = Vec::new();
-        for log in self.watches.iter().map(Process::log) {
-            for line in log
-                .split_inclusive('\n')
-                .filter(|line| line.ends_with('\n'))
-            {
-                let mut event: Value = serde_json::from_str(line)
-                    .with_context(|| format!("a watch has printed {line}"))?;
+        for watch in &self.watches {
+            for mut event in events_of(watch)? {
                 let (namespace, object) = identity(&event["object"]);
+                // Whether the garbage collector or the next write comes first is a race.
+                let is_removed = event["type"] == "DELETED"
+                    || !event["object"]["metadata"]["deletionTimestamp"].is_null();
                 events.push(Event {
                     version: version_of(&event["object"])?,
                     namespace,
                     object,
                     template: event["object"]["spec"]["template"].clone(),
-                    fields: (event["type"] != "DELETED").then(|| fields_of(event["object"].take())),
+                    fields: (!is_removed).then(|| fields_of(event["object"].take())),
                 });
             }
         }
         Ok(events)
+    }
+
+    /// Returns the last write of each kind in the chosen namespaces. Fails while a watch lacks one of them.
+    pub(super) fn last_writes(&self, is_chosen: impl Fn(&str) -> bool) -> Result<LastWrites> {
+        let mut writes = LastWrites::new();
+        for ((kind, group, resource), watch) in KINDS.iter().zip(&self.watches) {
+            let is_counted = |(namespace, name): &(String, String)| {
+                is_chosen(namespace) && !GENERATED_OBJECTS.iter().any(|it| name.starts_with(it))
+            };
+            let mut listed = BTreeMap::new();
+            for mut object in self.list(&format!("{group}/{resource}"))? {
+                object["kind"] = (*kind).into();
+                listed.insert(identity(&object), version_of(&object)?);
+            }
+            listed.retain(|object, _| is_counted(object));
+
+            // Only a watch has the version of a deletion.
+            let (mut watched, mut last) = (BTreeMap::new(), 0);
+            for event in events_of(watch)? {
+                let (object, version) = (identity(&event["object"]), version_of(&event["object"])?);
+                if is_counted(&object) {
+                    last = last.max(version);
+                    match event["type"] == "DELETED" {
+                        true => watched.remove(&object),
+                        false => watched.insert(object, version),
+                    };
+                }
+            }
+            ensure!(watched == listed, "the watch of {resource} is behind");
+
+            let name = match group.split('/').nth(2).filter(|_| *group != "/api/v1") {
+                Some(group) => format!("{resource}.{group}"),
+                None => (*resource).to_owned(),
+            };
+            writes.insert(name, last);
+        }
+        Ok(writes)
     }
 
     /// Fails if a watch has ended, because the history would lack reverts.
@@ -181,6 +218,16 @@ impl Cluster {
         }
         Ok(stored[&key].clone())
     }
+}
+
+fn events_of(watch: &Process) -> Result<Vec<Value>> {
+    let log = watch.log();
+    let lines = log
+        .split_inclusive('\n')
+        .filter(|line| line.ends_with('\n'));
+    let parse =
+        |line| serde_json::from_str(line).with_context(|| format!("a watch has printed {line}"));
+    lines.map(parse).collect()
 }
 
 /// Returns the namespace of an object, and its `KIND/NAME`.

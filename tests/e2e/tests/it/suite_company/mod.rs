@@ -1,13 +1,14 @@
 //! Everyday actions after `init --apply`, beside real Flux and real Argo CD, judged by the cluster and Git.
 //!
 //! Start with the table in `actions`. `site` deploys `examples/company` with one application for each action, and `round`
-//! plays them. `oracle` answers the questions from `cluster`, `render`, `applier` `reports` and `records`. `score` compares the
+//! plays them. Once `barrier` has passed, `oracle` answers the questions from `cluster`, `render`, `applier` `reports` and `records`. `score` compares the
 //! answers with the expected failures. `review` adds a protected branch. On the same site, `keep_live` tries
 //! `spec.keepLive`, `undo` takes each edit back, and `texts` gives special characters to the places of `layouts`.
 
 mod action;
 mod actions;
 mod applier;
+mod barrier;
 mod cluster;
 mod keep_live;
 mod layouts;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Result;
-use testkit::wait;
 
 use super::action::{Action, Effect, Outcome, Release};
 use super::cluster::{Event, Fields, Objects};
@@ -20,7 +19,7 @@ pub(super) struct Played {
     pub(super) printed: String,
 }
 
-/// The cluster, Git and the reports, once all have come to rest. The maps are by namespace or applier.
+/// The cluster, Git and the reports, once the operator has processed everything. The maps are by namespace or applier.
 pub(super) struct Observation {
     status: Status,
     failing: BTreeMap<String, String>,
@@ -31,12 +30,7 @@ pub(super) struct Observation {
 
 impl Observation {
     pub(super) fn take(site: &Site) -> Result<Self> {
-        // Flux may revert an edit while the status comes to rest. Both have to be of the same moment.
-        let (status, live) = wait::until_ok("the cluster to rest", 3 * wait::GENEROUS, || {
-            let (before, status) = (site.cluster.objects()?, Status::at_rest(site)?);
-            anyhow::ensure!(site.cluster.objects()? == before, "objects keep changing");
-            Ok((status, before))
-        })?;
+        let (status, live) = Status::when_processed(site)?;
         let mut observation = Self {
             status,
             failing: site.failing_appliers()?,
@@ -103,28 +97,30 @@ impl Observation {
             };
             score.answer(name, Question::Git, problem);
 
-            match right {
-                Outcome::Kept => {
-                    let is_live = one.action.shows_in(&self.live[name]);
-                    let problem = format!(
-                        "{reverts} revert(s), and it is {}",
-                        if is_live { "back" } else { "gone" }
-                    );
-                    score.answer(
-                        name,
-                        Question::Live,
-                        (reverts > 0 || !is_live).then_some(problem),
-                    );
-                }
-                Outcome::Told => {
-                    let is_told = reports::is_editor_told(site, one.action, &one.printed)?;
-                    score.answer(
-                        name,
-                        Question::Told,
-                        (!is_told).then(|| "no warning, Event or status".to_owned()),
-                    );
-                }
-                Outcome::Ignored => {}
+            if right == Outcome::Kept {
+                let is_live = one.action.shows_in(&self.live[name]);
+                let problem = format!(
+                    "{reverts} revert(s), and it is {}",
+                    if is_live { "back" } else { "gone" }
+                );
+                score.answer(
+                    name,
+                    Question::Live,
+                    (reverts > 0 || !is_live).then_some(problem),
+                );
+                score.answer(
+                    name,
+                    Question::Returns,
+                    (!is_live).then(|| "it is gone".to_owned()),
+                );
+            }
+            if right == Outcome::Told || one.action.reverted_by == Some(site.applier) {
+                let is_told = reports::is_editor_told(site, one.action, &one.printed)?;
+                score.answer(
+                    name,
+                    Question::Told,
+                    (!is_told).then(|| "no warning, Event or status".to_owned()),
+                );
             }
         }
         Ok(())

@@ -32,8 +32,8 @@ pub(super) fn summary(site: &Site, action: &Action) -> Result<Vec<String>> {
 /// Describes the first row whose result is not true. The applier has tried the tip, and `is_failing` on it.
 pub(super) fn wrong_row(site: &Site, action: &Action, is_failing: bool) -> Result<Option<String>> {
     let mut problem = None;
-    // The operator reads a HelmRelease a few seconds after its run.
-    let _lasting = wait::until("true rows", std::time::Duration::from_secs(20), || {
+    // A row says "deployed" only once its protection has ended, which the barrier does not cover.
+    let _lasting = wait::until("true rows", wait::GENEROUS, || {
         let found = rows(site, action).and_then(|rows| {
             let problems =
                 rows.iter().map(|row| {

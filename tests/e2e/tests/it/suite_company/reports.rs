@@ -1,8 +1,6 @@
 //! What the product says, to an administrator and to an editor.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Debug;
-use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use e2e::env::OPERATOR_NAMESPACE;
@@ -10,16 +8,11 @@ use serde_json::Value;
 use testkit::wait;
 
 use super::action::Action;
-use super::cluster::{items, text};
+use super::cluster::{Objects, items, text};
 use super::site::Site;
+use crate::applications::company::TARGET;
 
 const OUR_EVENTS: &str = "/api/v1/events?fieldSelector=reportingComponent%3Dgitops-reverser";
-/// Longer than a change waits for its author, before which no view has it.
-const PUSHES_REST: Duration = Duration::from_secs(4);
-/// Longer than the interval at which the operator reads appliers that are behind.
-const STATUS_REST: Duration = Duration::from_secs(13);
-/// The same for appliers at rest. A status that is unknown for so long is judged as it is.
-const UNKNOWN_REST: Duration = Duration::from_secs(70);
 
 /// The output of `kubectl reverser status`.
 #[derive(Debug, Clone, PartialEq)]
@@ -33,12 +26,11 @@ pub(super) struct Status {
 }
 
 impl Status {
-    /// Returns the status once it has stopped changing.
-    pub(super) fn at_rest(site: &Site) -> Result<Self> {
-        at_rest("the status", || {
-            let status = Self::read(site)?;
-            let is_known = status.is_ready && status.in_sync.is_some();
-            Ok((status, if is_known { STATUS_REST } else { UNKNOWN_REST }))
+    /// Returns the status and the objects of one moment at which the operator has processed everything.
+    pub(super) fn when_processed(site: &Site) -> Result<(Self, BTreeMap<String, Objects>)> {
+        site.read_when_processed(|| {
+            wait_for_the_target(site);
+            Ok((Self::read(site)?, site.cluster.objects()?))
         })
     }
 
@@ -77,25 +69,23 @@ impl Status {
     }
 }
 
-/// Waits until no change is on its way to the deployed branch.
-pub(super) fn wait_for_pushes(site: &Site) -> Result<()> {
-    let idle = at_rest("the operator to push", || {
-        let changes =
-            site.company
-                .env
-                .admin
-                .json(&["get", "gitchanges", "-n", OPERATOR_NAMESPACE])?;
-        let states =
-            Vec::from_iter(items(&changes["items"]).map(|change| text(&change["status"]["state"])));
-        ensure!(
-            !states
-                .iter()
-                .any(|state| state == "Pending" || state == "Proposed"),
-            "{states:?}"
-        );
-        Ok(((states, site.tip()?), PUSHES_REST))
+/// Waits until the GitTarget's status has followed the views, as it does within seconds. Otherwise it is judged as it is.
+fn wait_for_the_target(site: &Site) {
+    let admin = &site.company.env.admin;
+    let _lasting = wait::until_ok("the target's status", wait::GENEROUS, || {
+        let refusals = admin.json(&["get", "refusals", "-n", OPERATOR_NAMESPACE])?;
+        let about_objects = items(&refusals["items"]).filter(|it| it["status"]["period"].is_null());
+        let count = about_objects.count();
+
+        let target = admin.json(&["get", "gittarget", TARGET, "-n", OPERATOR_NAMESPACE])?;
+        let status = &target["status"];
+        let is_known = |name: &str| {
+            items(&status["conditions"]).any(|it| it["type"] == name && it["status"] != "Unknown")
+        };
+        ensure!(is_known("Ready") && is_known("InSync"));
+        ensure!(status["unwritten"]["count"].as_u64().unwrap_or(0) == count as u64);
+        Ok(())
     });
-    idle.map(drop)
 }
 
 /// Returns the operator's Warning Events on an object of an action or about it, each as its namespace and message.
@@ -202,22 +192,4 @@ pub(super) fn is_editor_told(site: &Site, action: &Action, printed: &str) -> Res
         |line: &str| line.contains(&kind.to_lowercase()) && line.contains(&format!("/{name}"));
     let is_in_status = status.ends_with("exit 3\n") && status.to_lowercase().lines().any(is_named);
     Ok(printed.contains("Warning: GitOps Reverser") || has_event || is_in_status)
-}
-
-/// Polls until a value has stayed the same for the time that comes with it.
-fn at_rest<T: Clone + Debug + PartialEq>(
-    what: &str,
-    mut read: impl FnMut() -> Result<(T, Duration)>,
-) -> Result<T> {
-    let mut last: Option<(T, Instant)> = None;
-    wait::until_ok(what, 3 * wait::GENEROUS, || {
-        let before = last.take();
-        let (value, rest) = read()?;
-        let since = before
-            .filter(|(before, _)| *before == value)
-            .map_or_else(Instant::now, |(_, since)| since);
-        last = Some((value.clone(), since));
-        ensure!(since.elapsed() >= rest, "it keeps changing: {value:?}");
-        Ok(value)
-    })
 }

@@ -1,20 +1,25 @@
 //! Plays a round of actions and the releases after it, or the restart, and has the oracle answer its questions.
 
-use std::fs;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+use std::{fs, thread};
 
-use anyhow::Result;
+use anyhow::{Result, bail};
 use e2e::env::OPERATOR_NAMESPACE;
 use testkit::wait;
 
-use super::action::{Action, Outcome, Release, Step};
-use super::applier::Applier;
+use super::action::{Action, Outcome, Release, Route, Step};
+use super::applier::{APPLY_TIMEOUT, Applier};
 use super::oracle::{self, Observation, Played};
 use super::records;
-use super::reports::{self, Status};
+use super::reports::Status;
 use super::score::{Question, Score};
 use super::site::Site;
 use crate::applications::company::TARGET;
+
+/// Holds a push until the hook is removed.
+const HOLDING_HOOK: &str = "#!/bin/sh\nwhile [ -e \"$0\" ]; do sleep 0.1; done\n";
+/// The run's one wait that does not trust the operator. A loop of commits would show in it.
+const QUIET_PERIOD: Duration = Duration::from_secs(15);
 
 pub(super) fn play(site: &Site, actions: &[&'static Action], score: &mut Score) -> Result<()> {
     let (started, version) = (Instant::now(), site.cluster.version()?);
@@ -27,14 +32,13 @@ pub(super) fn play(site: &Site, actions: &[&'static Action], score: &mut Score) 
 
     let longest = actions.iter().map(|action| action.steps.len()).max();
     for number in 0..longest.unwrap_or(0) {
+        let (reverted, others): (Vec<_>, Vec<_>) = played.iter_mut().partition(|one| {
+            one.action.reverted_by == Some(site.applier) && one.action.steps.len() == number + 1
+        });
+        revert_before_the_commit(site, reverted, number)?;
         // The edits take a moment each, so their commit windows are open together.
-        for one in &mut played {
-            if let Some(step) = one.action.steps.get(number) {
-                one.last_version = site.cluster.version()?;
-                one.printed += &take(site, one.action, *step)?;
-            }
-        }
-        reports::wait_for_pushes(site)?;
+        take_steps(site, others, number)?;
+        site.wait_for_pushes()?;
         oracle::check_leaks(site, score)?;
         check_before_the_apply(site, actions, number, score)?;
         site.deploy(actions)?;
@@ -49,7 +53,7 @@ pub(super) fn play(site: &Site, actions: &[&'static Action], score: &mut Score) 
     let second = actions
         .iter()
         .filter_map(|it| Some((*it, it.second_release?)));
-    let second = Vec::from_iter(second.filter(|_| site.cleans_up));
+    let second = Vec::from_iter(second.filter(|_| site.cleans_up()));
     if !second.is_empty() {
         release(site, &second, &released, score)?;
     }
@@ -60,6 +64,40 @@ pub(super) fn play(site: &Site, actions: &[&'static Action], score: &mut Score) 
         started.elapsed().as_secs()
     );
     Ok(())
+}
+
+fn take_steps(site: &Site, played: Vec<&mut Played>, number: usize) -> Result<()> {
+    for one in played {
+        if let Some(step) = one.action.steps.get(number) {
+            one.last_version = site.cluster.version()?;
+            one.printed += &take(site, one.action, *step)?;
+        }
+    }
+    Ok(())
+}
+
+/// Takes steps while the Git host holds each push, until the applier has reverted them. Left alone, that is a race.
+fn revert_before_the_commit(site: &Site, played: Vec<&mut Played>, number: usize) -> Result<()> {
+    if played.is_empty() {
+        return Ok(());
+    }
+    let actions = Vec::from_iter(played.iter().map(|one| one.action));
+    let repository = &site.company.remote.repository;
+    // Gitea's own hook runs those in this folder.
+    let hook = match site.route {
+        Route::Pushes => "pre-receive",
+        Route::PullRequests => "pre-receive.d/hold",
+    };
+    repository.install_hook(hook, HOLDING_HOOK)?;
+
+    take_steps(site, played, number)?;
+    site.end_intervals(&actions)?;
+    wait::until_ok("the applier to revert the edits", APPLY_TIMEOUT, || {
+        let live = site.cluster.objects()?;
+        let kept = actions.iter().find(|it| it.shows_in(&live[it.name]));
+        kept.map_or(Ok(()), |action| bail!("{} is live", action.name))
+    })?;
+    repository.remove_hook(hook)
 }
 
 /// Pushes releases, and lets the applier deploy them and the cleanups that they cause.
@@ -78,7 +116,7 @@ fn release(
 
     let ending = releases
         .iter()
-        .filter(|(it, _)| it.second_release.is_some() && site.cleans_up);
+        .filter(|(it, _)| it.second_release.is_some() && site.cleans_up());
     for (action, _) in ending {
         let cleaned = wait::until_ok("the cleanup", wait::GENEROUS, || {
             oracle::check_no_line_is_left(site, action)
@@ -101,7 +139,7 @@ fn release(
 /// Replaces the operator as a rollout does: it stops cleanly, and the next one has an empty volume.
 pub(super) fn restart(site: &mut Site, score: &mut Score) -> Result<()> {
     site.cluster.check_watches()?;
-    let before = (Status::at_rest(site)?, site.tip()?);
+    let before = (Status::when_processed(site)?.0, site.tip()?);
     let rows = |site: &Site| {
         site.actions
             .iter()
@@ -118,8 +156,11 @@ pub(super) fn restart(site: &mut Site, score: &mut Score) -> Result<()> {
         env.check_synced(OPERATOR_NAMESPACE, TARGET)
     })?;
 
+    site.wait_for_pushes()?;
+    thread::sleep(QUIET_PERIOD);
+
     oracle::check_leaks(site, score)?;
-    oracle::check_restart(site, before, &Status::at_rest(site)?, score)?;
+    oracle::check_restart(site, before, &Status::when_processed(site)?.0, score)?;
     for (action, (old, new)) in site
         .actions
         .iter()

@@ -17,6 +17,7 @@ pub(super) const WHOLE: &str = "whole-target";
 pub(super) enum Question {
     Git,
     Live,
+    Returns,
     Told,
     Applies,
     Release,
@@ -29,9 +30,10 @@ pub(super) enum Question {
 }
 
 /// In the order of the variants.
-const QUESTIONS: [&str; 11] = [
+const QUESTIONS: [&str; 12] = [
     "1-git",
     "1-live",
+    "1-returns",
     "1-told",
     "2-applies",
     "3-release",
@@ -70,7 +72,7 @@ impl Score {
         self.counts.insert(action, (reverts, rollouts));
     }
 
-    /// Fails for a failure that the list lacks, and for an entry that has not failed and is no race.
+    /// Fails for a failure that the list lacks, and for an entry that has not failed.
     pub(super) fn check(&self, applier: Applier, list: &ExpectedFailures) -> Result<()> {
         let suite = format!("company {applier}");
         let mut surprises = Vec::new();
@@ -158,7 +160,7 @@ fn a_run_must_fail_exactly_as_listed() {
     let cases = [
         (false, "", true), (true, "", false),
         (true, "flux image 1-live", true), (false, "flux image 1-live", false), (true, "argocd image 1-live", false),
-        (true, "flux image 1-live race", true), (false, "flux image 1-live race", true),
+        (true, "flux image 1-live race", false),
         (false, "flux image 1-told", false), (false, "flux imago 1-live", false), (false, "flux expose 1-live", true),
     ];
     for (has_failed, list, is_accepted) in cases {

@@ -9,10 +9,10 @@ use testkit::appliers::{ArgoCd, Flux};
 use testkit::file_server::FileServer;
 use testkit::{ControlPlane, Controllers, Tool, Tools, network};
 
-use super::action::{Action, Application};
+use super::action::{Action, Application, Route};
 use super::applier::Applier;
 use super::cluster::Cluster;
-use super::{render, reports};
+use super::render;
 use crate::applications::company::{Company, Remote};
 
 pub(super) const AGE_KEY: &str = include_str!("../../../data/formats-1/age-key.txt");
@@ -23,8 +23,7 @@ pub(super) struct Site {
     pub(super) applier: Applier,
     pub(super) actions: Vec<&'static Action>,
     pub(super) cluster: Cluster,
-    /// With pull requests, an override that has ended is only reported.
-    pub(super) cleans_up: bool,
+    pub(super) route: Route,
     _controllers: Box<dyn Sync>,
     _remote_files: FileServer,
     pub(super) company: Company,
@@ -41,12 +40,10 @@ impl Site {
         actions: Vec<&'static Action>,
         protected: Option<Remote>,
     ) -> Result<Self> {
-        let flags = if protected.is_some() {
-            "--pull-request --git-host=Gitea"
-        } else {
-            ""
+        let (route, flags) = match protected {
+            Some(_) => (Route::PullRequests, "--pull-request --git-host=Gitea"),
+            None => (Route::Pushes, ""),
         };
-        let cleans_up = protected.is_none();
         let company = install_chart(protected)?;
         let (home, control_plane) = (&company.terminal.home, &company.env.control_plane);
         home.write("remote/addon.yaml", REMOTE_FILE)?;
@@ -56,7 +53,7 @@ impl Site {
         let mut site = Self {
             applier,
             actions,
-            cleans_up,
+            route,
             cluster: Cluster::watch(control_plane.as_admin()?)?,
             _controllers: match applier {
                 Applier::Flux => Box::new(Flux::start(control_plane)?),
@@ -84,6 +81,11 @@ impl Site {
             Some(user) => self.company.run_as(user, &script),
             None => self.company.run(&script),
         }
+    }
+
+    /// With pull requests, an override that has ended is only reported.
+    pub(super) fn cleans_up(&self) -> bool {
+        self.route == Route::Pushes
     }
 
     pub(super) fn tip(&self) -> Result<String> {
@@ -137,7 +139,7 @@ impl Site {
             .conditions(OPERATOR_NAMESPACE, "kubeprovider/local");
         provider.wait_for("AdmissionReviewsReceived", ["True", "Received", ""])?;
 
-        reports::wait_for_pushes(self)?;
+        self.wait_for_pushes()?;
         ensure!(self.company.our_commits()? == 0, "init has caused a commit");
         Ok(())
     }

@@ -84,7 +84,7 @@ fn play(site: &Site, texts: &BTreeMap<&'static str, &str>) -> Result<Vec<&'stati
     for action in &site.actions {
         set_text(site, action, texts[action.name])?;
     }
-    reports::wait_for_pushes(site)?;
+    site.wait_for_pushes()?;
     site.deploy(&site.actions)?;
     site.company.run("git pull --quiet")?;
     let failing = site.failing_appliers()?;

@@ -42,7 +42,7 @@ fn play(applier: Applier) -> Result<()> {
 fn edit_and_undo(site: &Site, score: &mut Score) -> Result<()> {
     let actions = &site.actions;
     let deploy = || {
-        reports::wait_for_pushes(site)?;
+        site.wait_for_pushes()?;
         site.deploy(actions)?;
         site.company.run("git pull --quiet").map(drop)
     };

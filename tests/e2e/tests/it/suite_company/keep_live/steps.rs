@@ -10,7 +10,6 @@ use crate::applications::company::TARGET;
 use crate::suite_company::action::{Action, Application, Effect, Outcome, row};
 use crate::suite_company::applier::{APPLY_TIMEOUT, Applier};
 use crate::suite_company::cluster::{items, text};
-use crate::suite_company::reports;
 use crate::suite_company::site::Site;
 
 /// Returns a row that only stands for its copy of an application.
@@ -77,10 +76,6 @@ impl Site {
                 .run_as(&editor, &format!("echo '{request}' | kubectl create -f -"))?;
         }
         self.wait_for_pushes()
-    }
-
-    pub(super) fn wait_for_pushes(&self) -> Result<()> {
-        reports::wait_for_pushes(self)
     }
 
     /// A colleague gives the applications another image, and they deploy it.
