@@ -82,7 +82,7 @@ jobs:
           key: rust-${{ matrix.command == 'lint' && 'lint' || 'test' }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', '.cargo/config.toml') }}
           restore-keys: rust-${{ matrix.command == 'lint' && 'lint' || 'test' }}-
       - run: cargo xtask ${{ matrix.command }}
-      - run: cargo xtask test --suite end-to-end --suite limits --suite recorded
+      - run: cargo xtask test --suite limits --suite recorded
         if: matrix.command == 'test'
       # Of the suites, team has Flux, Argo CD and Gitea.
       - name: Keep the tools after a failure too

@@ -199,6 +199,11 @@ impl Tools {
         Ok(Search::from_environment()?.choose(tool, || false)?.program)
     }
 
+    /// Returns whether an earlier run has compiled a tool.
+    pub fn has_compiled(tool: Tool) -> bool {
+        build::is_cached(tool)
+    }
+
     /// Prints where each of `wanted` comes from, and returns those that come from source. Builds nothing.
     pub fn announce(wanted: &[Tool]) -> Result<Vec<Tool>> {
         let search = Search::from_environment()?;

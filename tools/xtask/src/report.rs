@@ -12,6 +12,8 @@ const SLOWEST_SHOWN: usize = 20;
 #[derive(Default)]
 pub(crate) struct Report {
     stages: Vec<(&'static str, Duration, bool)>,
+    /// The stages that have not run, each with the reason.
+    omitted: Vec<(&'static str, &'static str)>,
     tally: Tally,
 }
 
@@ -32,6 +34,10 @@ impl Report {
         let succeeded = self.tally.failed == failed_before;
         self.stages.push((name, started.elapsed(), succeeded));
         succeeded
+    }
+
+    pub(crate) fn omit(&mut self, name: &'static str, reason: &'static str) {
+        self.omitted.push((name, reason));
     }
 
     pub(crate) fn add(&mut self, other: Self) {
@@ -70,9 +76,12 @@ impl Report {
             let verdict = if *succeeded { "ok" } else { "FAILED" };
             println!("{name:<20} {:>7.1} s  {verdict}", duration.as_secs_f64());
         }
+        for (name, reason) in &self.omitted {
+            println!("{name:<20} omitted: {reason}");
+        }
         if self.tally.ignored > 0 {
             println!(
-                "{} slow tests are not in the default run: `--gate`, `--due` and `--suite NAME` run them",
+                "{} slow tests belong to shards: `--list` says which tier runs each",
                 self.tally.ignored
             );
         }

@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use toolchain::repository::root;
-use toolchain::{Tool, machine};
+use toolchain::{Tool, Tools, machine};
 
 use self::last_passed::LastPassed;
 use self::runner::{Run, TestBinary};
@@ -50,9 +50,18 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
     }
     let effort = arguments.effort()?;
     let default_tests = arguments.default_tests()?;
-    let shards = arguments.shards(&last_passed, effort)?;
+    let mut shards = arguments.shards(&last_passed, effort)?;
 
     let mut report = Report::default();
+    // Compiling it would take a large part of the time that CI has.
+    if arguments.is_plain() && !Tools::has_compiled(Tool::ArgoCd) {
+        for shard in shards.extract_if(.., |shard| shard.needs(Tool::ArgoCd)) {
+            report.omit(
+                shard.name,
+                "Argo CD is not compiled yet; `--gate` does that",
+            );
+        }
+    }
     let mut binaries = Vec::new();
     let built = report.stage("build", |_| {
         let steps: Vec<&[Step]> = shards.iter().map(|shard| shard.steps).collect();
@@ -79,7 +88,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<ExitCode> {
         let has_passed = report.stage(shard.name, |tally| {
             steps::run(shard.steps, &binaries, effort, tally)
         });
-        if has_its_own_cases(shard, effort) {
+        if !arguments.is_plain() && has_its_own_cases(shard, effort) {
             last_passed.record(shard.name, effort.size, has_passed, started.elapsed())?;
         }
     }

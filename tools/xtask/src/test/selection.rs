@@ -13,7 +13,7 @@ use super::last_passed::LastPassed;
 use super::steps::{Effort, Shard, Size, Tier};
 use super::suites;
 
-/// Run the tests, with all set-up.
+/// Run the tests, with all set-up. Without arguments, that is the gate, apart from what must compile Argo CD first.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("run").args(["quick", "gate", "due", "suite", "long", "list", "filter"])))]
 #[command(group(ArgGroup::new("slow").args(["gate", "due", "suite", "long"])))]
@@ -23,7 +23,7 @@ pub(crate) struct Arguments {
     /// Run the tests of the changed crates and their dependants, without the end-to-end tests.
     #[arg(long)]
     quick: bool,
-    /// Run the default tests, and the shards that every change must pass.
+    /// Run the default tests, and the shards that every change must pass. Compiles Argo CD if needed, and records the results.
     #[arg(long)]
     gate: bool,
     /// Run 45 minutes of shards: first those that the change needs, then those that passed longest ago.
@@ -101,7 +101,7 @@ impl Arguments {
             self.new_seeds || !last_passed.has_passed_on_this_commit(shard.name, effort.size)
         };
         let all = suites::ALL.iter();
-        Ok(if self.gate {
+        Ok(if self.gate || self.is_plain() {
             all.filter(|shard| shard.tier == Tier::Gate).collect()
         } else if self.due {
             self.due_among(all.filter(is_open), last_passed)?
@@ -110,6 +110,12 @@ impl Arguments {
         } else {
             all.filter(|shard| self.names(shard)).collect()
         })
+    }
+
+    /// Returns whether no argument selects a run, as in the README and in CI.
+    pub(super) fn is_plain(&self) -> bool {
+        let has_tier = self.quick || self.gate || self.due || self.long;
+        !has_tier && self.suite.is_empty() && self.filter.is_none()
     }
 
     fn names(&self, shard: &Shard) -> bool {

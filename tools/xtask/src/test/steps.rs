@@ -99,6 +99,11 @@ impl Shard {
             .map_or(self.name, |(suite, _)| suite)
     }
 
+    pub(super) fn needs(&self, tool: Tool) -> bool {
+        let mut steps = self.steps.iter();
+        steps.any(|step| matches!(step, Tools(tools) if tools.contains(&tool)))
+    }
+
     /// Returns a variable of the caller that changes the cases, so that a pass says nothing about the shard.
     pub(super) fn overriding_variable(&self) -> Option<&'static str> {
         let variables = self.steps.iter().flat_map(Step::variables);
