@@ -12,6 +12,7 @@ mod last_known;
 mod read;
 mod releases;
 mod report;
+mod rollouts;
 mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -214,7 +215,11 @@ impl Observer {
 
     fn next_poll(&self) -> Option<Instant> {
         let neighbours = self.watched_neighbours().len();
-        let count = self.applier_requests();
+        // One list reads all applications.
+        let count = match self.subject.roots {
+            Some(_) => 1,
+            None => self.state.borrow().findings.appliers.len() + neighbours,
+        };
         if count == 0 && self.subject.claimed.is_none() {
             return None;
         }
@@ -227,21 +232,12 @@ impl Observer {
         } else {
             IDLE_INTERVAL
         };
-        let interval = interval + margin_for(count);
+        let interval = interval + INTERVAL_PER_APPLIER * u32::try_from(count).unwrap_or(u32::MAX);
         let poll = self.polled_at.map_or_else(Instant::now, |at| at + interval);
         Some(
             self.next_listing()
                 .map_or(poll, |listing| listing.min(poll)),
         )
-    }
-
-    /// Returns how many requests a poll takes. One list reads all applications.
-    fn applier_requests(&self) -> usize {
-        let neighbours = self.watched_neighbours().len();
-        match self.subject.roots {
-            Some(_) => 1,
-            None => self.state.borrow().findings.appliers.len() + neighbours,
-        }
     }
 
     /// Returns the neighbours while the folder has no applier. Afterwards, a deletion has their state read in time.
@@ -446,9 +442,4 @@ impl Observer {
             self.host.wake_target(&self.subject.target).await;
         }
     }
-}
-
-/// Returns what so many requests add to an interval.
-fn margin_for(requests: usize) -> Duration {
-    INTERVAL_PER_APPLIER * u32::try_from(requests).unwrap_or(u32::MAX)
 }

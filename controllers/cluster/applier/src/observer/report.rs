@@ -11,6 +11,7 @@ use writer::{BranchHandle, BranchMessage};
 
 use super::Observer;
 use super::read::Unread;
+use super::rollouts::Rollouts;
 
 /// The least time between two rounds, so that an apply of many objects causes few reads.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -18,10 +19,6 @@ const PAUSE: Duration = Duration::from_millis(100);
 const CONNECT_INTERVAL: Duration = Duration::from_millis(250);
 /// After this long an apply counts as ended, so that removals do not wait for one that is stuck.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(300);
-/// The bounds of the interval at which appliers are read while they lack our last push. It grows with that push's age.
-const ROLLOUT_INTERVAL: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(8));
-/// After this long, the polls find the rollout. An applier that is suspended or synced by hand may take days.
-const ROLLOUT_TIMEOUT: Duration = Duration::from_mins(15);
 
 /// One running branch writer that knows the folder as shared.
 pub(super) struct Link {
@@ -34,9 +31,7 @@ pub(super) struct Link {
     ended: BTreeMap<ApplierOwner, Attempt>,
     /// Likewise, the last applied commit.
     applied: BTreeMap<ApplierOwner, CommitId>,
-    /// Our last push, and when it was first seen.
-    pushed: Option<(CommitId, Instant)>,
-    all_read_at: Option<Instant>,
+    rollouts: Rollouts,
 }
 
 impl Link {
@@ -48,28 +43,16 @@ impl Link {
             .is_some_and(|it| it.is_git_ahead)
     }
 
-    /// Returns when to read the appliers because one lacks our last push. Applying a field that was kept live changes
-    /// nothing, so no event would cause that read.
-    fn next_rollout_read(&mut self, margin: Duration) -> Option<Instant> {
-        let view = self.view.now();
-        // What is only proposed is not applied.
-        let push = view
-            .last_push
-            .as_ref()
-            .filter(|_| view.pull_request.is_none())?;
-        self.pushed.take_if(|(commit, _)| *commit != push.commit);
-        let (_, pushed_at) = self
-            .pushed
-            .get_or_insert_with(|| (push.commit.clone(), Instant::now()));
-
-        let shared = view.targets.get(&self.target)?.shared.as_ref()?;
-        let is_behind = *shared.applied_commit.as_ref()? != *view.base.as_ref()?.commit.as_ref()?;
-        let read = rollout_read_after(*pushed_at, self.all_read_at?);
-        read.filter(|_| is_behind).map(|at| at + margin)
-    }
-
     pub(super) fn tip(&self) -> Option<CommitId> {
         self.view.now().base.as_ref()?.commit.clone()
+    }
+
+    /// Returns our last push while it is what appliers follow. Any other tip counts as Git being ahead.
+    fn pushed_tip(&self) -> Option<CommitId> {
+        let view = self.view.now();
+        let pushed = &view.last_push.as_ref()?.commit;
+        self.tip()
+            .filter(|tip| tip == pushed && view.pull_request.is_none())
     }
 
     /// Returns `None` once the writer has stopped, or does not know the folder as shared.
@@ -109,8 +92,7 @@ impl Observer {
                 reported_at: None,
                 ended: BTreeMap::new(),
                 applied: BTreeMap::new(),
-                pushed: None,
-                all_read_at: None,
+                rollouts: Rollouts::default(),
             });
         self.link = link.filter(|link| link.request().is_some());
     }
@@ -130,7 +112,7 @@ impl Observer {
         {
             return Some(last + PAUSE);
         }
-        let rollout = self.next_rollout_read();
+        let rollout = self.next_rollout_read().map(|(at, _)| at);
         let running = self
             .running
             .values()
@@ -144,12 +126,13 @@ impl Observer {
             .min()
     }
 
-    fn next_rollout_read(&mut self) -> Option<Instant> {
-        let margin = super::margin_for(self.applier_requests());
-        self.link.as_mut()?.next_rollout_read(margin)
+    fn next_rollout_read(&mut self) -> Option<(Instant, Vec<ApplierOwner>)> {
+        let (link, is_listed) = (self.link.as_mut()?, self.subject.roots.is_some());
+        let pushed = link.pushed_tip()?;
+        link.rollouts.next_read(&pushed, is_listed, Instant::now())
     }
 
-    /// Reads what is requested or running, or every applier for a poll.
+    /// Reads what is requested, running or awaited, or every applier for a poll.
     pub(super) async fn report(&mut self, is_poll: bool) -> Result<(), Unread> {
         let request = self
             .link
@@ -160,12 +143,13 @@ impl Observer {
             .link
             .as_ref()
             .is_some_and(|link| link.reported_at.is_none());
-        let awaits_rollout = self
-            .next_rollout_read()
-            .is_some_and(|at| at <= Instant::now());
-        let is_all = is_poll || is_first || awaits_rollout || request.appliers.contains(&None);
+        let is_all = is_poll || is_first || request.appliers.contains(&None);
         let mut owners: BTreeSet<ApplierOwner> = request.appliers.into_iter().flatten().collect();
-        owners.extend(self.running.keys().cloned());
+        let due = self
+            .next_rollout_read()
+            .filter(|(at, _)| *at <= Instant::now());
+        let awaited = due.map(|(_, owners)| owners).unwrap_or_default();
+        owners.extend(self.running.keys().chain(&awaited).cloned());
         let mut readings = match self.subject.roots {
             Some(_) => self.read_applications(&owners, is_all, is_poll).await?,
             None => self.read_known(&owners, is_all).await?,
@@ -185,8 +169,10 @@ impl Observer {
                 .as_ref()
                 != Some(&reading.attempt);
         }
-        // A commit can count as applied without a sync, or while the next one runs.
+        link.rollouts.note_read(&awaited, Instant::now());
         for (owner, reading) in &readings {
+            link.rollouts.note_reading(owner, reading, Instant::now());
+            // A commit can count as applied without a sync, or while the next one runs.
             if let Some(applied) = &reading.applied {
                 let before = link.applied.insert(owner.clone(), applied.clone());
                 has_ended |= before.as_ref() != Some(applied);
@@ -205,9 +191,6 @@ impl Observer {
                 .collect(),
         };
         (link.answered, link.reported_at) = (request.number, Some(Instant::now()));
-        if is_all {
-            link.all_read_at = link.reported_at;
-        }
         // The successor of a writer that has ended gets a new link.
         let _ended = link
             .handle
@@ -249,25 +232,4 @@ impl Observer {
             self.running.insert(owner.clone(), since);
         }
     }
-}
-
-fn rollout_read_after(pushed_at: Instant, read_at: Instant) -> Option<Instant> {
-    let (shortest, longest) = ROLLOUT_INTERVAL;
-    let age = read_at.saturating_duration_since(pushed_at);
-    let interval = (age / 4).clamp(shortest, longest);
-    (age < ROLLOUT_TIMEOUT).then(|| read_at.max(pushed_at) + interval)
-}
-
-#[test]
-fn a_rollout_is_looked_for_less_often_and_then_left_to_the_polls() {
-    let pushed_at = Instant::now() + Duration::from_mins(1);
-    let next =
-        |read_at| rollout_read_after(pushed_at, read_at).map(|at| (at - pushed_at).as_secs());
-    let after = |seconds| next(pushed_at + Duration::from_secs(seconds));
-
-    assert_eq!(next(Instant::now()), Some(3));
-    assert_eq!(
-        [3, 20, 180, 900].map(after),
-        [Some(6), Some(25), Some(188), None]
-    );
 }
