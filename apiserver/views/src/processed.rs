@@ -15,7 +15,7 @@ pub(crate) struct Processed {
     /// The oldest of the commits that the folder's appliers were last read to have applied.
     #[serde(skip_serializing_if = "Option::is_none")]
     applied_commit: Option<String>,
-    /// The collections that have had a snapshot.
+    /// Every collection that has had a snapshot.
     collections: Vec<Collection>,
 }
 

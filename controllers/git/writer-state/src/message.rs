@@ -233,4 +233,19 @@ impl BranchMessage {
     pub fn is_payload(&self) -> bool {
         matches!(self, Self::Deliver(_) | Self::Snapshot(_))
     }
+
+    /// Returns whether both say how far one watch has delivered.
+    pub(crate) fn outdates(&self, earlier: &Self) -> bool {
+        self.reporting_watch()
+            .is_some_and(|watch| earlier.reporting_watch() == Some(watch))
+    }
+
+    fn reporting_watch(&self) -> Option<(&TargetKey, &Collection)> {
+        match self {
+            Self::DeliveredUpTo {
+                target, collection, ..
+            } => Some((target, collection)),
+            _ => None,
+        }
+    }
 }

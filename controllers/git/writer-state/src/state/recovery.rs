@@ -139,6 +139,8 @@ impl Recovery {
                 if !self.is_unresolved {
                     return Some(message);
                 }
+                // An outage can last, and these come every few seconds.
+                self.held.retain(|(_, earlier)| !message.outdates(earlier));
                 self.held.push_back((arrived, message));
                 None
             }
