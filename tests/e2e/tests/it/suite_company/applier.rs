@@ -98,6 +98,11 @@ impl Site {
             .collect())
     }
 
+    pub(super) fn has_unfinished_run(&self) -> Result<bool> {
+        let runs = self.runs(&self.tip()?)?;
+        Ok(runs.iter().any(|(_, run)| *run == Run::Unfinished))
+    }
+
     fn request(&self, objects: &str) -> Result<()> {
         let annotation = match self.applier {
             Applier::Flux => format!("{REQUESTED_AT}=$(date +%s%N) --field-manager=flux"),

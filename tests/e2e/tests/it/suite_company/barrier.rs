@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Result, ensure};
+use anyhow::{Result, bail, ensure};
 use e2e::env::OPERATOR_NAMESPACE;
 use serde_json::Value;
 use testkit::wait;
@@ -13,6 +13,15 @@ use super::site::Site;
 
 /// The resourceVersion of the last write in the applications' namespaces, by resource.
 pub(super) type LastWrites = BTreeMap<String, u64>;
+
+/// What a reading requires of the appliers.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Appliers {
+    /// Each has tried the tip.
+    AtRest,
+    /// They need not have fetched it.
+    AsTheyAre,
+}
 
 impl Site {
     /// Waits until each write so far has its result, and no commit is on its way to the deployed branch.
@@ -25,25 +34,35 @@ impl Site {
     }
 
     /// Reads something at a moment when the operator has processed every write, the tip and the appliers' runs.
-    pub(super) fn read_when_processed<T>(&self, read: impl Fn() -> Result<T>) -> Result<T> {
+    pub(super) fn read_when_processed<T>(
+        &self,
+        appliers: Appliers,
+        read: impl Fn() -> Result<T>,
+    ) -> Result<T> {
         wait::until_ok("the operator to catch up", APPLY_TIMEOUT, || {
-            let input = (self.last_writes()?, self.tip()?);
-            let (writes, tip) = &input;
+            let input = || anyhow::Ok((self.last_writes()?, self.tip()?, self.failing_appliers()?));
+            let before = input()?;
+            let (writes, tip, failing) = &before;
             let processed = self.processed()?;
             check_covers(&processed, writes)?;
             self.check_nothing_is_proposed()?;
 
+            if appliers == Appliers::AtRest && self.has_unfinished_run()? {
+                self.deploy(&[])?;
+                bail!("an applier keeps running");
+            }
             let has_tip = |key: &str| processed[key] == **tip;
             ensure!(has_tip("commit"), "{tip} is not compared: {processed}");
-            let is_deployed = self.failing_appliers()?.is_empty();
             ensure!(
-                !is_deployed || has_tip("appliedCommit"),
+                !failing.is_empty() || has_tip("appliedCommit"),
                 "{tip} is not read as applied: {processed}"
             );
 
             let value = read()?;
-            let is_same_moment = input == (self.last_writes()?, self.tip()?);
-            ensure!(is_same_moment, "the cluster or the branch keeps changing");
+            ensure!(
+                before == input()?,
+                "the cluster or the branch keeps changing"
+            );
             Ok(value)
         })
     }

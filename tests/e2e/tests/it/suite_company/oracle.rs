@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::Result;
 
 use super::action::{Action, Effect, Outcome, Release};
+use super::barrier::Appliers;
 use super::cluster::{Event, Fields, Objects};
 use super::reports::{self, Status};
 use super::score::{Question, Score, WHOLE};
@@ -29,11 +30,17 @@ pub(super) struct Observation {
 }
 
 impl Observation {
-    pub(super) fn take(site: &Site) -> Result<Self> {
-        let (status, live) = Status::when_processed(site)?;
+    pub(super) fn take(site: &Site, appliers: Appliers) -> Result<Self> {
+        let (status, live, failing) = site.read_when_processed(appliers, || {
+            Ok((
+                Status::read(site)?,
+                site.cluster.objects()?,
+                site.failing_appliers()?,
+            ))
+        })?;
         let mut observation = Self {
             status,
-            failing: site.failing_appliers()?,
+            failing,
             live,
             rendered: BTreeMap::new(),
             warnings: BTreeMap::new(),

@@ -1,6 +1,7 @@
 //! What the product says, to an administrator and to an editor.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use e2e::env::OPERATOR_NAMESPACE;
@@ -8,11 +9,14 @@ use serde_json::Value;
 use testkit::wait;
 
 use super::action::Action;
-use super::cluster::{Objects, items, text};
+use super::barrier::Appliers;
+use super::cluster::{items, text};
 use super::site::Site;
 use crate::applications::company::TARGET;
 
 const OUR_EVENTS: &str = "/api/v1/events?fieldSelector=reportingComponent%3Dgitops-reverser";
+/// How long a report may take before the editor counts as not told.
+const REPORT_DELAY: Duration = Duration::from_secs(30);
 
 /// The output of `kubectl reverser status`.
 #[derive(Debug, Clone, PartialEq)]
@@ -26,19 +30,16 @@ pub(super) struct Status {
 }
 
 impl Status {
-    /// Returns the status and the objects of one moment at which the operator has processed everything.
-    pub(super) fn when_processed(site: &Site) -> Result<(Self, BTreeMap<String, Objects>)> {
-        site.read_when_processed(|| {
-            wait_for_the_target(site);
-            Ok((Self::read(site)?, site.cluster.objects()?))
-        })
+    pub(super) fn when_processed(site: &Site) -> Result<Self> {
+        site.read_when_processed(Appliers::AtRest, || Self::read(site))
     }
 
     pub(super) fn of(&self, action: &Action) -> BTreeSet<(String, String)> {
         self.unwritten.get(action.name).cloned().unwrap_or_default()
     }
 
-    fn read(site: &Site) -> Result<Self> {
+    pub(super) fn read(site: &Site) -> Result<Self> {
+        wait_for_the_target(site);
         let report: Value = serde_json::from_str(
             &site
                 .company
@@ -176,6 +177,14 @@ fn copies(site: &Site) -> Result<String> {
 
 /// Returns whether an editor learns of an unwritten change: from what kubectl `printed`, or with her rights.
 pub(super) fn is_editor_told(site: &Site, action: &Action, printed: &str) -> Result<bool> {
+    // The barrier covers neither the writing of Events nor the search for edits of unwatched kinds.
+    let told = wait::until("a report to the editor", REPORT_DELAY, || {
+        Some(is_told_now(site, action, printed)).filter(|told| !matches!(told, Ok(false)))
+    });
+    told.unwrap_or(Ok(false))
+}
+
+fn is_told_now(site: &Site, action: &Action, printed: &str) -> Result<bool> {
     // The administrator reads the Events of all namespaces. Those of a cluster-scoped object are in `default`.
     let may_read = |namespace: &str| namespace == action.name || action.is_by_admin();
     let has_event = warnings(site, action, action.effect.object())?

@@ -9,6 +9,7 @@ use testkit::wait;
 
 use super::action::{Action, Outcome, Release, Route, Step};
 use super::applier::{APPLY_TIMEOUT, Applier};
+use super::barrier::Appliers;
 use super::oracle::{self, Observation, Played};
 use super::records;
 use super::reports::Status;
@@ -43,7 +44,7 @@ pub(super) fn play(site: &Site, actions: &[&'static Action], score: &mut Score) 
         check_before_the_apply(site, actions, number, score)?;
         site.deploy(actions)?;
     }
-    let edited = Observation::take(site)?;
+    let edited = Observation::take(site, Appliers::AtRest)?;
     edited.check_edits(site, &played, score)?;
     edited.check_appliers_and_status(site, score);
     edited.check_rows(site, actions, score)?;
@@ -129,7 +130,7 @@ fn release(
     }
     site.deploy(&[])?;
 
-    let released = Observation::take(site)?;
+    let released = Observation::take(site, Appliers::AtRest)?;
     released.check_releases(before, releases, score);
     released.check_appliers_and_status(site, score);
     released.check_rows(site, &Vec::from_iter(releases.iter().map(|it| it.0)), score)?;
@@ -139,7 +140,7 @@ fn release(
 /// Replaces the operator as a rollout does: it stops cleanly, and the next one has an empty volume.
 pub(super) fn restart(site: &mut Site, score: &mut Score) -> Result<()> {
     site.cluster.check_watches()?;
-    let before = (Status::when_processed(site)?.0, site.tip()?);
+    let before = (Status::when_processed(site)?, site.tip()?);
     let rows = |site: &Site| {
         site.actions
             .iter()
@@ -160,7 +161,7 @@ pub(super) fn restart(site: &mut Site, score: &mut Score) -> Result<()> {
     thread::sleep(QUIET_PERIOD);
 
     oracle::check_leaks(site, score)?;
-    oracle::check_restart(site, before, &Status::when_processed(site)?.0, score)?;
+    oracle::check_restart(site, before, &Status::when_processed(site)?, score)?;
     for (action, (old, new)) in site
         .actions
         .iter()
@@ -182,7 +183,7 @@ fn check_before_the_apply(
     let mut refused = actions.to_vec();
     refused.retain(|action| action.right == Outcome::Told && action.steps.len() == step + 1);
     if site.applier == Applier::Flux && !refused.is_empty() {
-        Observation::take(site)?.check_status_of(&refused, score);
+        Observation::take(site, Appliers::AsTheyAre)?.check_status_of(&refused, score);
     }
     Ok(())
 }
