@@ -143,7 +143,7 @@ impl Arguments {
         println!("== due: {}", names.join(", "));
         if !choice.postponed.is_empty() {
             println!(
-                "== also needed, in the next --due: {}",
+                "== also needed: {}; commit, and run --due again with --since",
                 choice.postponed.join(", ")
             );
         }

@@ -66,7 +66,7 @@ const LAST_ROUNDS: Variables = &[("COMPANY_HALF", Fixed(2))];
 /// Variables with which the caller leaves cases out or changes them, although no step sets them.
 #[rustfmt::skip]
 pub(super) const SELECTORS: &[&str] = &[
-    "APPLIER_ROUNDS", "COMPANY_ACTIONS", "DEPLOYED_CASES", "DEPLOYED_SEED", "NODE_CONFIGURATIONS", "NODE_EVENTS",
+    "APPLIER_ROUNDS", "COMPANY_ACTIONS", "COMPANY_HALF", "DEPLOYED_CASES", "DEPLOYED_SEED", "NODE_CONFIGURATIONS", "NODE_EVENTS",
     "PULL_REQUEST_CASES", "READERS_LAYOUTS", "READERS_MODES", "READERS_PERMISSIONS", "SIMULATION_SEED", "TEAM_CAPTURE",
     "TEAM_SEEDS",
 ];
@@ -76,6 +76,7 @@ const AUTHORS: &[&str] = &["attribution", "audit", "apiservice"];
 #[rustfmt::skip]
 const COMPANY: &[&str] = &[
     "kustomize", "manifests", "planning", "routes", "helm", "helm-runner", "helm-service", "deployed", "applier-api", "applier", "cli",
+    "source", "writer-state", "writer", "status-store", "views", "reconcilers", "e2e", "tests",
 ];
 const GIT_HOSTS: &[&str] = &["repository", "pull-requests", "receiver"];
 const PACKAGING: &[&str] = &["operator", "supervisor", "charts", "image"];
