@@ -6,6 +6,7 @@
 mod edits;
 mod rollback;
 mod scale;
+mod unprotected;
 mod unwatched;
 mod updates;
 mod warning;
@@ -65,7 +66,8 @@ impl Reviewer {
         let for_helm = warning::for_helm(&self.mirrors, &write);
         let warning = warning::warning(&self.mirrors, &write)
             .or(for_helm)
-            .or(promise);
+            .or(promise)
+            .or_else(|| self.warn_of_revert(&write));
         warning.map_or(Answer::Allow, Answer::Warn)
     }
 }

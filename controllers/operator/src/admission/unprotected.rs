@@ -1,0 +1,51 @@
+//! Warns an editor of a write that `spec.keepLive` cannot keep live.
+
+use std::sync::Arc;
+
+use attribution::admission::Write;
+use model::LiveObject;
+use model::capture::FolderKind;
+use model::keep_live::is_protectable;
+use supervisor::RunningTarget;
+
+use super::warning::is_deployed;
+use super::{Reviewer, is_by_editor, watched_as};
+
+const MAY_BE_REVERTED: &str = "GitOps Reverser cannot keep this change live, so Flux or Argo CD may revert it until it has the commit";
+
+impl Reviewer {
+    pub(super) fn warn_of_revert(&self, write: &Write) -> Option<String> {
+        let targets = self.mirrors.now();
+        let mut keeping = targets
+            .iter()
+            .filter(|(key, _)| self.keep_live.follows(key));
+        keeping
+            .any(|(_, target)| is_unprotected(target, write) == Some(true))
+            .then(|| MAY_BE_REVERTED.to_owned())
+    }
+}
+
+/// Returns `None` unless an editor changes or deletes an applier's object that the target watches.
+fn is_unprotected(target: &RunningTarget, write: &Write) -> Option<bool> {
+    let config = &target.config;
+    if !is_by_editor(target, write) || config.suspended || !write.sub_resource.is_empty() {
+        return None;
+    }
+    let served = Arc::new(watched_as(target, write)?);
+    let sanitized = |value: &serde_json::Map<_, _>| {
+        let (served, value) = (Arc::clone(&served), value.clone());
+        let live = LiveObject { served, value };
+        config.capture.sanitize(&live, FolderKind::Owned).ok()
+    };
+    let old = sanitized(write.old_object.as_ref()?)?;
+    if !is_deployed(&old) || config.capture.exclude.excludes_object(old.id()) {
+        return None;
+    }
+
+    let Some(new) = &write.object else {
+        return Some(true);
+    };
+    let can_be_kept =
+        is_protectable(&write.type_id) && !served.sensitive && old.id().namespace.is_some();
+    Some(!can_be_kept && sanitized(new)?.digest() != old.digest())
+}
