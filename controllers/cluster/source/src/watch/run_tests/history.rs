@@ -260,7 +260,8 @@ async fn a_watch_reports_a_version_only_once_no_change_waits_for_its_author() {
     assert_eq!(fixture.delivered().await, ["snapshot [a] at 2"]);
     assert!(reported().iter().all(|version| *version == 2));
 
-    tokio::time::sleep(Duration::from_secs(60)).await;
+    // Longer than the wait for an author.
+    tokio::time::sleep(Duration::from_secs(120)).await;
     assert_eq!(fixture.delivered().await.len(), 2);
     assert_eq!(reported().last(), Some(&5));
     assert!(reported().len() <= 2, "a quiet watch reports nothing");

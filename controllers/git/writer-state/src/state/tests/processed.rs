@@ -23,7 +23,11 @@ impl Simulation {
 fn the_mark_stays_behind_an_open_window_and_a_failing_push() {
     let mut sim = Simulation::settled();
     sim.deliver_up_to("a", 3);
-    let before = (Some(3), sim.tip());
+    assert_eq!(sim.processed("a").0, None, "the folder is not checked yet");
+    sim.send(BranchMessage::Refresh);
+    sim.end_with_scan('1', status_store::FolderState::Accepted);
+    sim.drain();
+    let before = (Some(3), sim.state.known_tip());
     assert_eq!(sim.processed("a"), before);
 
     sim.send(delivery("a", "edited", 7, "alice"));
