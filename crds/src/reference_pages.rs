@@ -191,6 +191,7 @@ fn type_name(field: &Value) -> String {
 fn description(schema: &Value) -> String {
     let text = schema["description"].as_str().unwrap_or_default();
     text.replace("\n\n", " ")
+        .replace('\n', " ")
         .replace('|', "\\|")
         .replace('*', "\\*")
 }

@@ -177,7 +177,7 @@ struct Target {
     refused: Vec<String>,
     /// How many objects could not be written.
     refused_count: usize,
-    /// How far its changes have their results. It moves whenever the target has nothing left to do, and is absent before that.
+    /// How far its changes have their results. It moves whenever the target has nothing left to do, unless it is suspended or its folder is refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     processed: Option<Processed>,
 }

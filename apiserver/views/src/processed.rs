@@ -31,8 +31,7 @@ struct Collection {
     /// The label selector, if there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     selector: Option<String>,
-    /// Each change up to this version has its result. It only moves with the collection's own events, and is absent
-    /// before the first snapshot has one.
+    /// Each change up to this version has its result. It only moves with the collection's own events, and is absent at first.
     #[serde(skip_serializing_if = "Option::is_none")]
     resource_version: Option<String>,
 }

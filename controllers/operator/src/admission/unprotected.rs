@@ -11,7 +11,8 @@ use supervisor::RunningTarget;
 use super::warning::is_deployed;
 use super::{Reviewer, is_by_editor, watched_as};
 
-const MAY_BE_REVERTED: &str = "GitOps Reverser cannot keep this change live, so Flux or Argo CD may revert it until it has the commit";
+const MAY_BE_REVERTED: &str =
+    "GitOps Reverser cannot keep this change live, so Flux or Argo CD may revert it";
 
 impl Reviewer {
     pub(super) fn warn_of_revert(&self, write: &Write) -> Option<String> {
