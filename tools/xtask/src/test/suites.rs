@@ -167,6 +167,10 @@ pub(super) static ALL: &[Shard] = &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
         Tests("e2e", "keep_live::pushes_beside_flux", &[]), Tests("e2e", "keep_live::pushes_beside_argocd", &[]),
     ] },
+    Shard { name: "keep-live/rows", tier: Due, minutes: 5, crates: &["status-store", "applier"],
+        about: "the rows of fixes whose commits were reverted, with Flux and Argo CD", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD, Tests("e2e", "keep_live::rows_beside_", &[]),
+    ] },
     Shard { name: "keep-live/reviews", tier: Due, minutes: 10, crates: &["deployed", "applier-api", "applier"],
         about: "fixes that wait for a review, with Flux and Argo CD", steps: &[
         Program("ip", "iproute2"), FLUX, ARGO_CD, GITEA,

@@ -275,3 +275,29 @@ fn pushes_beside_argocd() -> Result<()> {
     ArgoCd::prepare_and_isolate()?;
     play(Applier::ArgoCd)
 }
+
+/// Apart from [`play`], so that its expected failure hides none of those scenarios.
+fn play_rows(applier: Applier) -> Result<()> {
+    let site = Site::start(applier, APPLICATIONS.iter().collect())?;
+    let scenarios = [
+        vary_the_releases,
+        fixes_stay_live_and_releases_deploy_before_their_commits,
+        rollbacks::a_revert_wins_before_with_and_after_the_fetch,
+        rollbacks::the_rows_of_all_three_say_reverted,
+    ];
+    let played = scenarios.iter().try_for_each(|scenario| scenario(&site));
+    site.company.explain(played)
+}
+
+#[test]
+#[ignore = "suite keep-live"]
+fn rows_beside_flux() -> Result<()> {
+    play_rows(Applier::Flux)
+}
+
+#[test]
+#[ignore = "suite keep-live"]
+fn rows_beside_argocd() -> Result<()> {
+    ArgoCd::prepare_and_isolate()?;
+    play_rows(Applier::ArgoCd)
+}

@@ -53,7 +53,12 @@ pub(super) fn a_revert_wins_before_with_and_after_the_fetch(site: &Site) -> Resu
         site.wait_for_replicas(&routes, 3)?;
         site.wait_for_no_holds()?;
     }
-    for action in routes {
+    Ok(())
+}
+
+/// Follows [`a_revert_wins_before_with_and_after_the_fetch`].
+pub(super) fn the_rows_of_all_three_say_reverted(site: &Site) -> Result<()> {
+    for action in ROUTES.map(named) {
         let results = format!(
             "kubectl reverser status -n {} | grep -c 'reverted, committed'",
             action.name
