@@ -81,7 +81,7 @@ pub(super) fn a_colleagues_commit_of_the_same_field_wins(site: &Site) -> Result<
         .push("sed -i 's/replicas: .*/replicas: 2/' apps/plain/production/web.yaml")?;
     site.poll()?;
     site.wait_for_replicas(&[plain], 2)?;
-    site.wait_to_tell(plain, "reverted, waits")?;
+    site.wait_to_tell(plain, "replaced, waits")?;
 
     site.close_windows(&[plain])?;
     site.wait_for_pushes()?;
