@@ -41,8 +41,8 @@ impl Cycle<'_> {
             .or_default()
             .waiting;
         let edits = intents
-            .iter()
-            .flat_map(Intent::objects)
+            .iter_mut()
+            .flat_map(|intent| &*intent.edits_mut())
             .filter(|edit| edit.changed_fields() != Some(&[]) && edit.other_applier().is_none())
             .map(|edit| {
                 (

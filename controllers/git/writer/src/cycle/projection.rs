@@ -113,6 +113,11 @@ impl Cycle<'_> {
         };
         let mut intents = vec![Intent::Replay(write.actions.clone())];
         leave_out_excluded(&mut intents, &write.target.capture.exclude);
+        // The commit that won the race may have broken a build.
+        let held = match &write.window {
+            Some(window) => self.hold_for_builds(window, &snapshot.files, &policy, &mut intents)?,
+            None => super::decide::SetAside::default(),
+        };
         let conflicts = self.resolve_conflicts(
             (&write.target, &policy, &snapshot.files),
             write.window.as_deref(),
@@ -128,7 +133,8 @@ impl Cycle<'_> {
             author: &write.author,
             draft: None,
         };
-        let (outcome, values) = self.plan(task, &intents)?;
+        let (mut outcome, values) = self.plan(task, &intents)?;
+        outcome.decisions.extend(held.waiting);
         let mut refusals: Vec<_> = if outcome.folder.is_accepted() {
             let left_out = outcome
                 .decisions
