@@ -1,11 +1,14 @@
 //! Makes the edits of an application wait while its files cannot be read. Only a target with `spec.appliers` has any.
 
+use std::collections::BTreeSet;
+
 use manifests::plan::{ObjectDecision, RenderedFolder};
 use manifests::{Decision, Intent, Policy, PruneMode};
-use model::{Change, FileTree, Files, Refusal, RefusalCode};
+use model::{FileTree, Files, Refusal, RefusalCode};
 use planning::{applier_key, release_key};
 
 use super::CycleError;
+use super::conflicts::removed_objects;
 use super::cycle_error::from_read;
 use super::decide::SetAside;
 use super::order::Cycle;
@@ -40,6 +43,8 @@ impl Cycle<'_> {
             .entry(draft.target_key().clone())
             .or_default()
             .waiting;
+        // A replay's window still has the deletions that its first plan has withheld.
+        let removed = BTreeSet::from_iter(intents.iter().flat_map(removed_objects).cloned());
         let edits = intents
             .iter_mut()
             .flat_map(|intent| &*intent.edits_mut())
@@ -54,9 +59,7 @@ impl Cycle<'_> {
         let deletions = draft
             .entries()
             .iter()
-            .filter(|entry| {
-                matches!(entry.change, Change::Remove { .. }) && policy.prune != PruneMode::Never
-            })
+            .filter(|entry| removed.contains(entry.object_id()) && policy.prune != PruneMode::Never)
             .map(|entry| (entry.object_id(), entry.applier()))
             .map(|(id, applier)| {
                 (

@@ -243,6 +243,14 @@ fn with_files(reader: &mut Attempt, step: Step) -> Option<UnseenCommit> {
     })
 }
 
+pub(super) fn removed_objects(intent: &Intent) -> Vec<&ResourceId> {
+    match intent {
+        Intent::Remove { id } => vec![id],
+        Intent::Replay(actions) => actions.removals.iter().map(|removal| &removal.id).collect(),
+        Intent::Upsert(_) | Intent::Sweep { .. } => Vec::new(),
+    }
+}
+
 /// Returns the changes that the rule applies to, and gives each edit the delay that its window has by now.
 fn open_changes(
     target: &TargetConfig,
@@ -266,14 +274,11 @@ fn open_changes(
 
     let mut open = Vec::new();
     for intent in intents {
-        let removed = match &*intent {
-            Intent::Remove { id } => vec![id],
-            Intent::Replay(actions) => actions.removals.iter().map(|removal| &removal.id).collect(),
-            Intent::Upsert(_) => Vec::new(),
-            // A snapshot was decided when it was reduced.
-            Intent::Sweep { .. } => continue,
-        };
-        open.extend(removed.into_iter().filter_map(|id| {
+        // A snapshot was decided when it was reduced.
+        if matches!(intent, Intent::Sweep { .. }) {
+            continue;
+        }
+        open.extend(removed_objects(intent).into_iter().filter_map(|id| {
             Some(Open {
                 id: id.clone(),
                 edit: None,

@@ -114,7 +114,7 @@ impl Cycle<'_> {
         let mut intents = vec![Intent::Replay(write.actions.clone())];
         leave_out_excluded(&mut intents, &write.target.capture.exclude);
         // The commit that won the race may have broken a build.
-        let held = match &write.window {
+        let mut held = match &write.window {
             Some(window) => self.hold_for_builds(window, &snapshot.files, &policy, &mut intents)?,
             None => super::decide::SetAside::default(),
         };
@@ -134,7 +134,7 @@ impl Cycle<'_> {
             draft: None,
         };
         let (mut outcome, values) = self.plan(task, &intents)?;
-        outcome.decisions.extend(held.waiting);
+        held.move_waiting_to(&mut outcome);
         let mut refusals: Vec<_> = if outcome.folder.is_accepted() {
             let left_out = outcome
                 .decisions

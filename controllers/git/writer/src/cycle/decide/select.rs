@@ -81,7 +81,7 @@ impl Cycle<'_> {
             planned,
             |rest, intents| self.plan_draft(subject, rest, intents, doubts),
         )?;
-        outcome.decisions.append(&mut aside.waiting);
+        aside.move_waiting_to(&mut outcome);
         Ok((outcome, values))
     }
 

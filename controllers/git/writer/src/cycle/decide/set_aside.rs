@@ -36,6 +36,14 @@ pub(in crate::cycle) struct SetAside {
 }
 
 impl SetAside {
+    /// Adds the waiting changes to a plan's decisions, which are searched by their objects.
+    pub(in crate::cycle) fn move_waiting_to(&mut self, outcome: &mut Outcome) {
+        outcome.decisions.append(&mut self.waiting);
+        outcome
+            .decisions
+            .sort_by(|one, other| one.id.cmp(&other.id));
+    }
+
     /// Adds the result of a later step, whose report about an object replaces an earlier one.
     pub(super) fn add(&mut self, later: Self) {
         let Self {
