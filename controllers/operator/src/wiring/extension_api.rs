@@ -39,6 +39,8 @@ const REMOVAL: Duration = Duration::from_secs(10);
 /// How long the API is served after it was deregistered, for callers who still hold the old routes.
 const GRACE: Duration = Duration::from_millis(500);
 const SUCCESSOR_INTERVAL: Duration = Duration::from_millis(500);
+/// How long the watches go on after the successor is found. Only this process has the reviews from before that.
+const UNCOPIED_WRITES: Duration = Duration::from_secs(2);
 /// The least time for finding a replica that is ready already.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -276,16 +278,18 @@ impl ExtensionApi {
         let search = async {
             while let Some(ready) = registered.keeper.ready_replicas().await {
                 if !ready.is_empty() || limit.is_zero() {
-                    return server.hand_over_to(ready);
+                    let has_successor = !ready.is_empty();
+                    server.hand_over_to(ready);
+                    return has_successor;
                 }
                 tokio::time::sleep(SUCCESSOR_INTERVAL).await;
             }
+            false
         };
-        if tokio::time::timeout(limit.max(PROBE_TIMEOUT), search)
-            .await
-            .is_err()
-        {
-            tracing::info!("stopping without a successor");
+        match tokio::time::timeout(limit.max(PROBE_TIMEOUT), search).await {
+            Ok(true) => tokio::time::sleep(UNCOPIED_WRITES).await,
+            Ok(false) => {}
+            Err(_) => tracing::info!("stopping without a successor"),
         }
     }
 
