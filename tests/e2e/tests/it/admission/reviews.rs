@@ -37,6 +37,8 @@ fn post(fixture: &Fixture, flags: &[&str], body: &str) -> Result<String> {
 fn post_directly(fixture: &Fixture, body: &str) -> String {
     let output = Command::new("curl")
         .args(["--silent", "--insecure", "--output", "/dev/null"])
+        // With HTTP/2, curl can lose an answer that comes before it has sent the body.
+        .arg("--http1.1")
         .args(["--write-out", "%{http_code}", "--data-binary", body])
         .args(["--header", "Content-Type: application/json"])
         .args(["--header", "X-Remote-User: system:apiserver"])
