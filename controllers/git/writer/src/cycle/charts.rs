@@ -385,7 +385,7 @@ impl Cycle<'_> {
     }
 }
 
-/// Returns the changes that the ledger may record with a push. Only the state machine can tell those that wait from the others.
+/// Returns the changes that the push log may record with a push. Only the state machine can tell those that wait from the others.
 pub(super) fn sent_numbers(numbers: &Numbers, outcome: &Outcome) -> Numbers {
     match outcome.refusals().any(|it| it.waits) {
         true => Numbers::default(),

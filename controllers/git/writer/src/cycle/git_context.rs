@@ -149,18 +149,18 @@ pub trait Keyring: Send + Sync {
 
 /// Records every push before its first byte is sent, so that a restarted process can determine whether it landed.
 /// Called from the Git job, so it may block.
-pub trait Ledger: Send {
+pub trait PushLog: Send {
     /// Records a commit. Returns once the record is durable or is known to have failed.
     ///
     /// # Errors
-    /// Fails if the ledger is closed, in which case nothing may be pushed.
-    fn note(&self, sent: &Sent) -> Result<(), LedgerClosed>;
+    /// Fails if the push log is closed, in which case nothing may be pushed.
+    fn note(&self, sent: &Sent) -> Result<(), PushLogClosed>;
 }
 
-/// The ledger's owner has stopped.
+/// The push log's owner has stopped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("push cancelled: the branch writer has stopped")]
-pub struct LedgerClosed;
+pub struct PushLogClosed;
 
 /// All mutable state of the Git job. It is moved into the job and returned when the job ends.
 pub struct GitContext {
@@ -181,7 +181,7 @@ pub struct GitContext {
     /// Earliest time to retry a failed store renewal.
     pub(super) renew_after: Option<Instant>,
     /// Records pushes; `None` disables recording.
-    pub(super) ledger: Option<Box<dyn Ledger>>,
+    pub(super) push_log: Option<Box<dyn PushLog>>,
     /// `None` allows every push.
     pub(crate) fence: Option<Arc<dyn Fence>>,
     pub(super) foreign_changes: super::overwrite::ForeignChanges,
@@ -287,7 +287,7 @@ impl GitContext {
             changed_objects: super::history::ChangedObjects::default(),
             unchanged: super::history::UnchangedFields::new(),
             renew_after: None,
-            ledger: None,
+            push_log: None,
             fence: None,
             proposal: None,
 
@@ -321,9 +321,9 @@ impl GitContext {
         self.inspection.set_base(self.store.as_ref().zip(commit));
     }
 
-    /// Records every later push in the ledger.
-    pub fn use_ledger(&mut self, ledger: Box<dyn Ledger>) {
-        self.ledger = Some(ledger);
+    /// Records every later push in the push log.
+    pub fn use_push_log(&mut self, push_log: Box<dyn PushLog>) {
+        self.push_log = Some(push_log);
     }
 
     /// Checks the fence before every push from now on.

@@ -39,7 +39,7 @@ mod shared;
 pub(crate) mod tally;
 
 pub use charts::{Charts, Past};
-pub use git_context::{Catalogs, Fence, GitContext, Keyring, Ledger, LedgerClosed, policy_of};
+pub use git_context::{Catalogs, Fence, GitContext, Keyring, PushLog, PushLogClosed, policy_of};
 pub use inspection::{Base, Inspection, Unreadable, explain};
 pub use overwrite::Baselines;
 pub use writer_state::cycle::*;

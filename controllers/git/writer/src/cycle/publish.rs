@@ -209,7 +209,7 @@ impl Cycle<'_> {
         let saves = self
             .saves
             .sent_with(&self.pending, &self.outcome, &mut numbers);
-        let Some(ledger) = self.git.ledger.as_ref().filter(|_| !numbers.is_empty()) else {
+        let Some(push_log) = self.git.push_log.as_ref().filter(|_| !numbers.is_empty()) else {
             return Ok(());
         };
         let sent = Sent {
@@ -218,7 +218,7 @@ impl Cycle<'_> {
             numbers,
             saves,
         };
-        ledger.note(&sent).map_err(|closed| CycleError {
+        push_log.note(&sent).map_err(|closed| CycleError {
             kind: PublicationErrorKind::Unreachable,
             message: closed.to_string(),
             not_before: None,

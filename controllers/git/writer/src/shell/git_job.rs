@@ -32,8 +32,8 @@ impl BranchActor {
         if let Some(remote) = self.next_remote.take() {
             git_context.use_remote(remote);
         }
-        if let Some(ledger) = self.journal_writer.ledger() {
-            git_context.use_ledger(ledger);
+        if let Some(push_log) = self.journal_writer.push_log() {
+            git_context.use_push_log(push_log);
         }
         let metrics = self.metrics.clone();
         let work = move || {

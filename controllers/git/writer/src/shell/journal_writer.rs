@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio::task::JoinHandle;
 
 use super::Clock;
-use crate::cycle::{Ledger, LedgerClosed};
+use crate::cycle::{PushLog, PushLogClosed};
 use crate::journal::{DeliveryNumber, Entry, Journal, JournalError, Log, Recovered, Sent, Settled};
 use crate::message::{BranchMessage, Event};
 use crate::metrics::BranchMetrics;
@@ -195,12 +195,12 @@ impl JournalWriter {
         })
     }
 
-    /// Returns the ledger for the Git job's pushes; `None` without a journal.
-    pub(super) fn ledger(&self) -> Option<Box<dyn Ledger>> {
-        let pushes = JournalLedger(self.push_sender.clone());
+    /// Returns the push log for the Git job's pushes; `None` without a journal.
+    pub(super) fn push_log(&self) -> Option<Box<dyn PushLog>> {
+        let pushes = JournalPushLog(self.push_sender.clone());
         self.log
             .is_some()
-            .then(|| Box::new(pushes) as Box<dyn Ledger>)
+            .then(|| Box::new(pushes) as Box<dyn PushLog>)
     }
 
     /// Returns `Healthy` only if the store has confirmed every acknowledged change that is not settled.
@@ -391,17 +391,17 @@ impl PendingPush {
 }
 
 /// The Git job's interface to the journal writer.
-struct JournalLedger(mpsc::Sender<PendingPush>);
+struct JournalPushLog(mpsc::Sender<PendingPush>);
 
-impl Ledger for JournalLedger {
-    fn note(&self, sent: &Sent) -> Result<(), LedgerClosed> {
+impl PushLog for JournalPushLog {
+    fn note(&self, sent: &Sent) -> Result<(), PushLogClosed> {
         let (done, receiver) = oneshot::channel();
         let push = PendingPush {
             sent: sent.clone(),
             done,
         };
-        self.0.blocking_send(push).map_err(|_| LedgerClosed)?;
-        receiver.blocking_recv().map_err(|_| LedgerClosed)
+        self.0.blocking_send(push).map_err(|_| PushLogClosed)?;
+        receiver.blocking_recv().map_err(|_| PushLogClosed)
     }
 }
 

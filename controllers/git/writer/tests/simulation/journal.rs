@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
 use model::Uid;
-use writer::cycle::{Ledger, LedgerClosed};
+use writer::cycle::{PushLog, PushLogClosed};
 use writer::journal::{
     EncodedRecord, Entry, FileStore, Journal, JournalError, Owner, RecordId, Recovered, Sent,
     Store, Update,
@@ -80,8 +80,8 @@ impl OpenJournal {
     }
 }
 
-impl Ledger for OpenJournal {
-    fn note(&self, sent: &Sent) -> Result<(), LedgerClosed> {
+impl PushLog for OpenJournal {
+    fn note(&self, sent: &Sent) -> Result<(), PushLogClosed> {
         self.record(Entry::Sent(sent));
         Ok(())
     }

@@ -56,7 +56,7 @@ impl Process {
         let (remote, path) = (Box::new(host.clone()), store.path().join("store"));
         let mut git_context =
             GitContext::new(target::identity(), remote, api.clone(), api.clone(), &path);
-        git_context.use_ledger(Box::new(journal.clone()));
+        git_context.use_push_log(Box::new(journal.clone()));
 
         let mut process = Self {
             state: BranchState::new(target::identity(), target::settings(), Signature::default()),

@@ -34,7 +34,7 @@ use status_store::{FolderState, ProvedBy, PublicationErrorKind};
 use support::*;
 use writer::TargetConfig;
 use writer::cycle::{
-    CycleOutcome, CycleRequest, DraftResult, FetchReason, Ledger, LedgerClosed, Unanswered,
+    CycleOutcome, CycleRequest, DraftResult, FetchReason, PushLog, PushLogClosed, Unanswered,
 };
 use writer::journal::{DeliveryNumber, Sent};
 use writer::state::{Draft, DraftKind, WriteId};
@@ -308,19 +308,19 @@ fn the_first_of_two_unanswered_pushes_may_be_the_one_that_landed() {
     });
 }
 
-/// A ledger that records each push with the server's push count, and can be closed.
-struct RecordingLedger {
+/// A push log that records each push with the server's push count, and can be closed.
+struct RecordingPushLog {
     fake_remote: FakeRemote,
     noted: Arc<Mutex<Vec<(Sent, usize)>>>,
     ended: bool,
 }
 
-impl Ledger for RecordingLedger {
-    fn note(&self, sent: &Sent) -> Result<(), LedgerClosed> {
+impl PushLog for RecordingPushLog {
+    fn note(&self, sent: &Sent) -> Result<(), PushLogClosed> {
         let pushes = self.fake_remote.0.lock().unwrap().pushes;
         self.noted.lock().unwrap().push((sent.clone(), pushes));
         if self.ended {
-            Err(LedgerClosed)
+            Err(PushLogClosed)
         } else {
             Ok(())
         }
@@ -328,18 +328,18 @@ impl Ledger for RecordingLedger {
 }
 
 #[test]
-fn a_push_is_journaled_before_it_is_sent_and_not_sent_if_the_ledger_is_closed() {
+fn a_push_is_journaled_before_it_is_sent_and_not_sent_if_the_push_log_is_closed() {
     let mut fixture = Fixture::with_document();
     let apps = target("apps");
     let tip = fixture.server(|server| server.branches[&main()].clone());
     let noted = Arc::new(Mutex::new(Vec::new()));
     for ended in [true, false] {
-        let notes = RecordingLedger {
+        let notes = RecordingPushLog {
             fake_remote: fixture.fake_remote.clone(),
             noted: Arc::clone(&noted),
             ended,
         };
-        fixture.git_context.use_ledger(Box::new(notes));
+        fixture.git_context.use_push_log(Box::new(notes));
         let drafts = vec![
             draft(1, &apps, upsert("x", "2")),
             draft(2, &apps, upsert("y", "1")),
