@@ -80,14 +80,16 @@ pub struct Overrides {
     pub object_annotations: BTreeMap<String, String>,
     /// Flux's `postBuild.substitute`. No render uses it, because tokens stay.
     pub variables: BTreeMap<String, String>,
+    /// Flux's `postBuild.substituteFrom`, as `ConfigMap NAME` or `a Secret`. Only messages use it.
+    pub variable_sources: Vec<String>,
 }
 
 impl Overrides {
     /// Whether a build gives the same output with both.
     pub fn builds_like(&self, other: &Self) -> bool {
-        let variables = other.variables.clone();
         Self {
-            variables,
+            variables: other.variables.clone(),
+            variable_sources: other.variable_sources.clone(),
             ..self.clone()
         } == *other
     }

@@ -50,7 +50,7 @@ pub use capture::Capture;
 pub use delivery::{Adoption, Change, Delivery, Gap, ObjectState, Operation, Recovered, Snapshot};
 pub use edit::{Delay, Edit, Timing};
 pub use fence::Fence;
-pub use fields::FieldPath;
+pub use fields::{FieldName, FieldPath};
 pub use files::{
     Content, ContentId, Contents, Directory, FileChange, FileEntry, FileTree, Files, FilesInMemory,
     LARGEST_FILE, Named, Node, Nodes, ReadError, Unusable,
@@ -66,7 +66,9 @@ pub use object::{
 };
 pub use path::{FolderPath, InvalidPath, RepoPath};
 pub use pull_request::{PullRequest, PullRequestState};
-pub use refusal::{Actor, IssueKind, Location, Refusal, RefusalCode, RefusalScope};
+pub use refusal::{
+    Actor, Culprit, IssueKind, Location, Refusal, RefusalCode, RefusalScope, RefusedField,
+};
 pub use repository_url::{InvalidUrl, RepositoryId, RepositoryUrl, Scheme};
 pub use resource::{Collection, ResourceId, Scope, Sensitivity, ServedType, TypeId};
 pub use secret::Secret;

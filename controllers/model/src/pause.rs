@@ -35,6 +35,7 @@ pub fn refusal(id: &ResourceId) -> Refusal {
         ),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::fields::{FieldName, FieldPath};
 use crate::name::CommitId;
 use crate::path::RepoPath;
 use crate::resource::ResourceId;
@@ -301,9 +302,44 @@ pub struct Refusal {
     /// The commit of somebody else that stays instead of the edit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub yields_to: Option<CommitId>,
+    /// The fields of an edit that it is about. Without any, it is about all that no other refusal names.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<RefusedField>,
+}
+
+/// One field of an edit that is not written.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct RefusedField {
+    pub name: FieldName,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub culprit: Option<Culprit>,
+}
+
+/// What sets a refused field instead. It has only names that the field's editor may know.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Culprit {
+    /// The HorizontalPodAutoscaler of this name, in the object's namespace.
+    Autoscaler(String),
+    /// A variable that Flux substitutes, and the places that may define it, such as `ConfigMap vars`.
+    Variable { name: String, sources: Vec<String> },
+    /// The label of this key, which a kustomization or the applier adds.
+    Label(String),
 }
 
 impl Refusal {
+    /// Restricts it to some fields of an edit, unless one of them is the whole object.
+    #[must_use]
+    pub fn of_fields<'f>(mut self, fields: impl IntoIterator<Item = &'f FieldPath>) -> Self {
+        self.fields = Vec::from_iter(fields.into_iter().map(|field| RefusedField {
+            name: field.into(),
+            culprit: None,
+        }));
+        if self.fields.iter().any(|field| field.name.is_empty()) {
+            self.fields.clear();
+        }
+        self
+    }
+
     /// The remedy for an edit that has yielded. Until the commit is deployed, a repeated edit may change nothing.
     pub const REPEAT_ONCE_DEPLOYED: &'static str =
         "once that commit is deployed, run kubectl reverser repeat if the edit is still wanted";
@@ -324,6 +360,7 @@ impl Refusal {
             remedy: Self::REPEAT_ONCE_DEPLOYED.to_owned(),
             waits: false,
             yields_to: Some(commit.clone()),
+            fields: Vec::new(),
         }
     }
 }
@@ -391,6 +428,7 @@ mod tests {
             remedy: "repair it, or list it in .gittargetignore".to_owned(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         };
         assert_eq!(
             refusal.to_string(),

@@ -232,6 +232,7 @@ impl<T> Admission<T> {
             remedy,
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         }))
     }
 }
@@ -261,6 +262,7 @@ fn not_admitted<S>(consumer: &Consumer, holder: &GrantHolder, grants: &[Grant<S>
         remedy: format!("ask the owner of {holder} for a grant"),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

@@ -109,6 +109,7 @@ impl Issue {
             remedy: self.remedy.clone(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         }
     }
 }

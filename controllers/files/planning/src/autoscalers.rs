@@ -46,9 +46,9 @@ pub(crate) fn leave_out_new_counts(
             .as_deref_mut()
             .map(|cluster| listed.targets(cluster, object))
         {
-            Some(Some(true)) => autoscaled(id),
+            Some(Some(true)) => autoscaled(id, listed.name_of(object)),
             Some(None) if !is_new => unknown(id),
-            None if has_autoscaler_in_git(&mut folder, outcome, object)? => autoscaled(id),
+            None if has_autoscaler_in_git(&mut folder, outcome, object)? => autoscaled(id, None),
             Some(_) | None => continue,
         };
         inputs
@@ -85,6 +85,7 @@ pub(crate) fn report(
             .entry(id.clone())
             .or_default()
             .push(replicas().to_string());
+        outcome.differences.of_fields.push(report.clone());
         outcome.differences.omitted.entry(id).or_insert(report);
     }
     outcome.differences.autoscaler_conflicts = conflicts(planner, &inputs.policy, outcome)?;
@@ -121,24 +122,37 @@ impl Listed {
                 .any(|autoscaler| scales(autoscaler, workload)),
         )
     }
+
+    /// Returns the name of an autoscaler that [`targets`](Self::targets) has found.
+    pub(crate) fn name_of(&self, workload: &DesiredObject) -> Option<&str> {
+        let listed = self.0.get(workload.id().namespace.as_ref()?)?.as_ref()?;
+        let autoscaler = listed.iter().find(|it| scales(it, workload))?;
+        Some(autoscaler.id().name.as_str())
+    }
 }
 
-pub(crate) fn autoscaled(id: &ResourceId) -> Refusal {
-    refusal(
+pub(crate) fn autoscaled(id: &ResourceId, autoscaler: Option<&str>) -> Refusal {
+    let mut report = refusal(
         RefusalCode::Autoscaled,
         id,
         "the replica count is not added to Git, because an autoscaler targets the workload and each apply would overrule it",
         "change the minimum or maximum of the autoscaler instead",
-    )
+    );
+    report.fields.push(model::RefusedField {
+        name: (&replicas()).into(),
+        culprit: autoscaler.map(|name| model::Culprit::Autoscaler(name.to_owned())),
+    });
+    report
 }
 
 pub(crate) fn unknown(id: &ResourceId) -> Refusal {
-    refusal(
+    let report = refusal(
         RefusalCode::AutoscalersUnknown,
         id,
         "the replica count is not written, because the autoscalers of the namespace cannot be listed",
         "set the count in Git, or use a cluster connection that may list horizontalpodautoscalers",
-    )
+    );
+    report.of_fields([&replicas()])
 }
 
 pub(crate) fn has_count(object: &Value) -> bool {

@@ -115,5 +115,6 @@ pub(crate) fn refusal(code: RefusalCode, id: &ResourceId, message: &str, remedy:
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

@@ -87,6 +87,8 @@ pub(crate) fn withhold_carried(
         let own = Vec::from_iter(own.filter_map(|field| states.own_part(edit, field)));
 
         let is_complete = !own.is_empty() && own.len() == changed.len();
+        let is_carried = |field: &&FieldPath| !own.iter().any(|part| part.overlaps(field));
+        let refusal = model::pause::refusal(edit.id()).of_fields(changed.iter().filter(is_carried));
         match own.is_empty() {
             true => drop(emptied.insert(edit.id().clone())),
             false => *edit = Arc::new(edit.only(own)),
@@ -94,7 +96,7 @@ pub(crate) fn withhold_carried(
         if is_complete {
             continue;
         }
-        reports.insert(edit.id().clone(), model::pause::refusal(edit.id()));
+        reports.insert(edit.id().clone(), refusal);
     }
     leave_out(intents.to_mut(), &emptied.iter().collect());
     Ok(reports)

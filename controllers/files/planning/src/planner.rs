@@ -169,8 +169,11 @@ impl<'a> Planner<'a> {
         if let Some(trial) = trial.filter(|_| outcome.folder.is_accepted()) {
             doubts::report(&self.doubts, trial, &mut outcome);
         }
-        outcome.differences.omitted.extend(reports);
-        outcome.differences.omitted.extend(carried);
+        for report in reports.into_iter().chain(carried.into_values()) {
+            outcome.differences.of_fields.push(report.clone());
+            let object = report.object.clone();
+            (outcome.differences.omitted).extend(object.map(|id| (id, report)));
+        }
         outcome.differences.overwritten = overwritten;
         // Changes without a cluster are replays, whose questions an earlier plan has asked.
         let is_offline = self.cluster.is_none() && self.input != Input::Changes;
@@ -264,8 +267,8 @@ impl<'a> Planner<'a> {
         secrets: &mut Secrets,
         inputs: &mut Inputs<'_, '_>,
         outcome: &mut Outcome,
-    ) -> Result<BTreeMap<model::ResourceId, model::Refusal>, ReadError> {
-        let mut reports = BTreeMap::new();
+    ) -> Result<Vec<model::Refusal>, ReadError> {
+        let (mut reports, mut withheld) = (Vec::new(), BTreeSet::new());
         loop {
             let revealing = secrets.revealing_writes(self, inputs, outcome)?;
             let mut removals = BTreeMap::new();
@@ -277,16 +280,16 @@ impl<'a> Planner<'a> {
                     self.prune_limit,
                 ));
             }
-            let is_done =
-                revealing.is_empty() && removals.keys().all(|id| reports.contains_key(id));
+            let is_done = revealing.is_empty() && removals.keys().all(|id| withheld.contains(id));
 
             if !is_done {
                 leave_out(inputs.intents.to_mut(), &removals.keys().collect());
             }
-            reports.extend(removals);
+            withheld.extend(removals.keys().cloned());
+            reports.extend(removals.into_values());
             for (id, withholding) in revealing {
-                withholding.take_out(&id, inputs.intents.to_mut(), reports.contains_key(&id));
-                reports.insert(id, withholding.refusal);
+                let is_repeated = !withheld.insert(id.clone());
+                reports.push(withholding.take_out(&id, inputs.intents.to_mut(), is_repeated));
             }
             if is_done {
                 return Ok(reports);

@@ -379,15 +379,23 @@ fn record(routed: Routed, edit: &Arc<Edit>, planner: &Planner<'_>, outcome: &mut
     let is_partly_written = matches!(outcome.decisions[at].decision, Decision::Edited { .. });
     let files = match routed {
         Routed::Untouched => return,
-        Routed::Refused(refusal) if is_partly_written => {
-            return drop(outcome.partly_refused.insert(id.clone(), refusal));
-        }
-        Routed::Refused(refusal) => {
-            return outcome.decisions[at].decision = Decision::refused(refusal);
+        Routed::Refused(mut refusal) => {
+            // The route was tried for the fields that the folder does not take.
+            if let Some(earlier) = decision_of(outcome, id).and_then(|it| it.1) {
+                refusal.fields.clone_from(&earlier.fields);
+            }
+            outcome.differences.of_fields.insert(0, refusal.clone());
+            match is_partly_written {
+                true => drop(outcome.partly_refused.insert(id.clone(), refusal)),
+                false => outcome.decisions[at].decision = Decision::refused(refusal),
+            }
+            return;
         }
         Routed::Written(files) => files,
     };
 
+    let of_fields = &mut outcome.differences.of_fields;
+    of_fields.retain(|refusal| refusal.object.as_ref() != Some(id));
     outcome.partly_refused.remove(id);
     outcome.supplied.retain(|(of, _)| of != id);
     outcome.explanations.objects.remove(id);

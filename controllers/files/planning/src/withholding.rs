@@ -115,18 +115,28 @@ impl Withholding {
         })
     }
 
-    /// Takes it out of the intents: all of the object, if a part has been tried before.
-    pub(crate) fn take_out(&self, id: &ResourceId, intents: &mut Vec<Intent>, is_repeated: bool) {
+    /// Takes it out of the intents: all of the object, if a part has been tried before. Returns the refusal of that.
+    pub(crate) fn take_out(
+        self,
+        id: &ResourceId,
+        intents: &mut Vec<Intent>,
+        is_repeated: bool,
+    ) -> Refusal {
         if is_repeated || self.rest.is_empty() {
-            return leave_out(intents, &[id].into());
+            leave_out(intents, &[id].into());
+            return self.refusal;
         }
+        let mut withheld = Vec::new();
         for object in intents
             .iter_mut()
             .flat_map(Intent::objects_mut)
             .filter(|object| object.id() == id)
         {
+            let changed = object.changed_fields().unwrap_or_default().iter();
+            withheld.extend(changed.filter(|it| !self.rest.contains(it)).cloned());
             *object = Arc::new(object.only(self.rest.clone()));
         }
+        self.refusal.of_fields(&withheld)
     }
 }
 

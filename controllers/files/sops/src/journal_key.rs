@@ -7,6 +7,9 @@ use std::fmt;
 
 use aes_gcm::Aes256Gcm;
 use aes_gcm::aead::{Aead, KeyInit, Nonce, Payload};
+use hmac::{Hmac, Mac as _};
+use model::keep_live::DigestKey;
+use sha2::Sha256;
 use zeroize::Zeroizing;
 
 use crate::fingerprint::FingerprintKey;
@@ -14,6 +17,7 @@ use crate::random::{RandomSource, draw};
 
 /// What the key is derived over.
 const PURPOSE: &[u8] = b"gitops-reverser journal key";
+const DIGESTS: &[u8] = b"gitops-reverser ledger digests";
 const NONCE_BYTES: usize = 12;
 
 /// The key of the records. Never printed.
@@ -24,6 +28,14 @@ impl JournalKey {
     /// Derives the key.
     pub fn derive(from: &FingerprintKey) -> Self {
         Self(from.derived(PURPOSE))
+    }
+
+    /// Derives the key of the digests in the records of edits.
+    #[expect(clippy::missing_panics_doc, reason = "no length is rejected")]
+    pub fn digest_key(&self) -> DigestKey {
+        let mac = <Hmac<Sha256> as hmac::KeyInit>::new_from_slice(&*self.0)
+            .expect("because HMAC takes a key of any length");
+        DigestKey::new(&mac.chain_update(DIGESTS).finalize().into_bytes().into())
     }
 
     /// Encrypts a record and binds it to `place`.

@@ -143,5 +143,6 @@ pub fn unknown_editor(id: &ResourceId, entry: &str) -> Refusal {
         ),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

@@ -14,14 +14,23 @@ pub struct InvalidPath;
 impl FromStr for FieldPath {
     type Err = InvalidPath;
 
-    fn from_str(mut text: &str) -> Result<Self, InvalidPath> {
+    fn from_str(text: &str) -> Result<Self, InvalidPath> {
+        match Self::parse_start(text) {
+            (path, "") => Ok(path),
+            _ => Err(InvalidPath),
+        }
+    }
+}
+
+impl FieldPath {
+    /// Returns the steps that a text begins with, and the rest of it.
+    pub(super) fn parse_start(mut text: &str) -> (Self, &str) {
         let mut steps = Vec::new();
-        while !text.is_empty() {
-            let (step, rest) = step(text).ok_or(InvalidPath)?;
+        while let Some((step, rest)) = step(text) {
             steps.push(step);
             text = rest;
         }
-        Ok(Self(steps))
+        (Self(steps), text)
     }
 }
 

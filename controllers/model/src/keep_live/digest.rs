@@ -13,12 +13,38 @@ use crate::fields::{DEFAULT_PROTOCOL, FieldPath};
 /// A longer string is recorded as its digest. Names, which identify list items, are shorter.
 const MAX_STRING_BYTES: usize = 256;
 const KEYED_DIGEST_BYTES: usize = 12;
+const TAG_LENGTH: usize = 4;
 
-/// The key without which a stored digest cannot be tested against a guess. Not `Debug`.
+/// The key without which a stored digest cannot be tested against a guess. It is never printed.
 #[derive(Clone)]
 pub struct DigestKey(Arc<Hmac<Sha256>>);
 
+/// Stands for a value that may not be stored: the start of its key's tag, and a keyed digest.
+#[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct KeyedDigest(String, String);
+
+impl KeyedDigest {
+    /// Returns whether both stand for the same value; `None` if their keys differ.
+    pub fn is(&self, other: &Self) -> Option<bool> {
+        (self.0 == other.0).then(|| self.1 == other.1)
+    }
+}
+
+impl std::fmt::Debug for DigestKey {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("DigestKey")
+    }
+}
+
 impl DigestKey {
+    /// Returns the digest of a value of an object. It cannot be compared with one of another object.
+    pub fn digest_in(&self, object: &crate::ResourceId, value: &Value) -> KeyedDigest {
+        let (mut tag, mut value) = (self.tag(), value.clone());
+        tag.truncate(TAG_LENGTH);
+        value.sort_all_objects();
+        KeyedDigest(tag, self.digest(&format!("{object} {value}")))
+    }
+
     #[expect(clippy::missing_panics_doc, reason = "no length is rejected")]
     pub fn new(bytes: &[u8; 32]) -> Self {
         let mac = Hmac::new_from_slice(bytes).expect("because HMAC takes a key of any length");

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-pub use self::digest::DigestKey;
+pub use self::digest::{DigestKey, KeyedDigest};
 use self::digest::{comparable, comparable_path};
 pub use self::edited::EditedField;
 pub use self::scope::{Requester, applier_condition, is_protectable};

@@ -60,6 +60,7 @@ fn refusal(code: RefusalCode, message: &str) -> Refusal {
         remedy: "move it".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

@@ -60,6 +60,12 @@ impl Kustomization {
                 .as_ref()
                 .map(|it| it.substitute.clone())
                 .unwrap_or_default(),
+            variable_sources: Vec::from_iter(spec.variable_sources().iter().map(|source| {
+                match source.kind.as_str() {
+                    "ConfigMap" => format!("ConfigMap {}", source.name),
+                    _ => "a Secret".to_owned(),
+                }
+            })),
             ..Overrides::default()
         }
     }

@@ -74,6 +74,7 @@ impl Reason {
             remedy: format!("{remedy}, or undo the change in the cluster"),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         };
         FieldOutcome {
             id: id.clone(),

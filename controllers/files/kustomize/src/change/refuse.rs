@@ -153,5 +153,6 @@ fn refusal(issue: IssueKind, at: Location, actor: Actor, message: String, remedy
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

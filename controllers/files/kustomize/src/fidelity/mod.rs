@@ -14,5 +14,5 @@ mod tokens;
 pub use lines::edit_around_tokens;
 pub use mask::{has_tokens, keep_derived, keep_known, keep_rendered, keep_tokens};
 pub use pattern::matches_template;
-pub use tokens::{Divergence, divergences, has_variable};
+pub use tokens::{Divergence, divergences, first_variable, has_variable};
 pub use tokens::{has_reference, has_token_at};

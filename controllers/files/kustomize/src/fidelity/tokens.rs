@@ -118,6 +118,13 @@ pub fn has_variable(text: &str) -> bool {
     variables(text).next().is_some()
 }
 
+/// Returns the name in the first `${…}` of a text, without its default.
+pub fn first_variable(text: &str) -> Option<&str> {
+    let token = text[variables(text).next()?].strip_prefix("${")?;
+    let mut parts = token.split(|letter: char| !letter.is_alphanumeric() && letter != '_');
+    parts.next().filter(|name| !name.is_empty())
+}
+
 /// Whether a document has a reference to a secret that the live object lacks.
 pub fn has_reference(document: &Value, live: &Value) -> bool {
     divergences(document, live).iter().any(|it| it.is_reference)

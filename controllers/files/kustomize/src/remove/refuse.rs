@@ -148,5 +148,6 @@ fn refusal(
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

@@ -43,6 +43,7 @@ impl Folder {
             remedy: "if this lasts, see the condition AppliersObserved".to_owned(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         })
     }
 
@@ -99,6 +100,7 @@ fn missing_path(path: &FolderPath) -> Refusal {
         remedy: "if it has moved, let the applier's parent apply the new path".to_owned(),
         waits: true,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -137,6 +139,7 @@ impl<'a> AcceptedFolder<'a> {
             remedy: issue.remedy.clone(),
             waits: true,
             yields_to: None,
+            fields: Vec::new(),
         })
     }
 

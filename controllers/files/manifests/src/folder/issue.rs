@@ -28,6 +28,7 @@ pub(crate) fn folder_issue(
         remedy: remedy.into(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -48,6 +49,7 @@ pub(crate) fn unusable(folder: Option<RepoPath>, one: &Unusable) -> Refusal {
         remedy: "rename the file, or move it out of the folder".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

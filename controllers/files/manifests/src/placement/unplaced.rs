@@ -88,6 +88,7 @@ impl Unplaced {
             remedy: self.remedy(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         }
     }
 

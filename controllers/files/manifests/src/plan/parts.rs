@@ -28,7 +28,8 @@ struct Refused {
     fields: Vec<FieldPath>,
     /// The same, as the plan of the whole edit has named them.
     names: Vec<String>,
-    refusal: Refusal,
+    /// One for each part that is refused alone. The first also stands for the parts that may need those.
+    refusals: Vec<Refusal>,
 }
 
 impl RefusedParts {
@@ -48,7 +49,7 @@ impl RefusedParts {
                 && !edit.is_sensitive()
                 && !self.0.contains_key(&one.id)
             {
-                let refused = try_parts(edit, folder, trial)?.map(|(fields, refusal)| Refused {
+                let refused = try_parts(edit, folder, trial)?.map(|(fields, refusals)| Refused {
                     names: outcome
                         .differences
                         .fields
@@ -56,7 +57,7 @@ impl RefusedParts {
                         .cloned()
                         .unwrap_or_default(),
                     fields,
-                    refusal,
+                    refusals,
                 });
                 has_found |= refused.is_some();
                 self.0.insert(one.id.clone(), refused);
@@ -79,10 +80,13 @@ impl RefusedParts {
     pub(super) fn complete(self, outcome: &mut Outcome) {
         for (id, refused) in self.0 {
             let decided = outcome.decisions.iter_mut().find(|one| one.id == id);
-            let (Some(Refused { names, refusal, .. }), Some(decided)) = (refused, decided) else {
+            let (Some(refused), Some(decided)) = (refused, decided) else {
                 continue;
             };
-            outcome.differences.fields.insert(id.clone(), names);
+            let refusal = refused.refusals[0].clone().of_fields(&refused.fields);
+            outcome.differences.fields.insert(id.clone(), refused.names);
+            outcome.differences.of_fields.extend(refused.refusals);
+            outcome.differences.of_fields.push(refusal.clone());
             match &mut decided.decision {
                 Decision::Refused(_) => {}
                 decision @ Decision::NoChange => *decision = Decision::refused(refusal),
@@ -100,12 +104,12 @@ fn may_concern_one_field(refusal: &Refusal) -> bool {
         )
 }
 
-/// Returns the fields that stay out and the first refusal, if others can be written.
+/// Returns the fields that stay out and the refusals of their parts, if others can be written.
 fn try_parts(
     edit: &Edit,
     folder: &mut RenderedFolder<'_>,
     trial: &mut Trial<'_>,
-) -> Result<Option<(Vec<FieldPath>, Refusal)>, ReadError> {
+) -> Result<Option<(Vec<FieldPath>, Vec<Refusal>)>, ReadError> {
     let Some(rendered) = folder.value(edit.id())? else {
         return Ok(None);
     };
@@ -120,12 +124,12 @@ fn try_parts(
         return Ok(None);
     }
 
-    let (mut refused, mut first) = (Vec::new(), None);
+    let (mut refused, mut refusals) = (Vec::new(), Vec::new());
     for part in &parts {
         let alone = DesiredChange::Upsert(Arc::new(edit.only(part.clone())));
         let outcome = trial(&DesiredChanges::from([(edit.id().clone(), alone)]))?;
         if let Some(refusal) = outcome.refusals().next() {
-            first.get_or_insert_with(|| refusal.clone());
+            refusals.push(refusal.clone().of_fields(part));
             refused.extend(part.iter().cloned());
         }
     }
@@ -147,9 +151,8 @@ fn try_parts(
     let is_valid = dangling_references(&rest)
         .iter()
         .all(|name| known.contains(name));
-    Ok(first
-        .filter(|_| is_valid && rest != rendered)
-        .map(|refusal| (refused, refusal)))
+    let has_both = !refusals.is_empty() && rest != rendered;
+    Ok((is_valid && has_both).then_some((refused, refusals)))
 }
 
 /// Groups the changed fields into those that stand and fall together.

@@ -68,6 +68,12 @@ impl TextCheck {
         for text in field.into_iter().chain([&mut refusal.message]) {
             self.mask_except(text, &object);
         }
+        for field in &mut refusal.fields {
+            field.name.mask(|text| self.mask(text));
+            if let Some(model::Culprit::Label(key)) = &mut field.culprit {
+                self.mask(key);
+            }
+        }
     }
 
     /// Masks what an outcome reports, and leaves the check with it for the names that its caller adds.
@@ -92,6 +98,7 @@ impl TextCheck {
             .chain(opaque)
             .chain(outcome.partly_refused.values_mut())
             .chain(differences.omitted.values_mut())
+            .chain(&mut differences.of_fields)
         {
             self.mask_refusal(refusal);
         }

@@ -132,10 +132,10 @@ impl Earlier<'_> {
                 }
                 match verdict {
                     _ if verdict.keeps_git() => {
-                        differences
-                            .omitted
-                            .entry(id.clone())
-                            .or_insert_with(|| may_be_ahead(edit, field, resolution.yields_to()));
+                        let report =
+                            may_be_ahead(edit, field, resolution.yields_to()).of_fields([field]);
+                        differences.of_fields.push(report.clone());
+                        differences.omitted.entry(id.clone()).or_insert(report);
                         continue;
                     }
                     FieldDecision::Superseded => continue,

@@ -175,6 +175,7 @@ pub(crate) fn plan(
         outcome
             .partly_refused
             .values_mut()
+            .chain(&mut outcome.differences.of_fields)
             .for_each(live::name_fields);
         for one in &mut outcome.decisions {
             if let Decision::Refused(refusal) = &mut one.decision {

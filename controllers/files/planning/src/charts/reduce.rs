@@ -584,6 +584,9 @@ impl<'a, 'p> Reducer<'a, 'p> {
     }
 
     fn omit(&mut self, object: &DesiredObject, refusal: Refusal) {
+        if !refusal.fields.is_empty() {
+            self.differences.of_fields.push(refusal.clone());
+        }
         self.differences
             .omitted
             .insert(object.id().clone(), refusal);
@@ -599,11 +602,15 @@ impl<'a, 'p> Reducer<'a, 'p> {
             return true;
         }
         let cluster = self.planner.cluster.as_deref_mut();
-        let is_autoscaled = cluster.and_then(|cluster| Listed::default().targets(cluster, object));
+        let mut listed = Listed::default();
+        let is_autoscaled = cluster.and_then(|cluster| listed.targets(cluster, object));
         match is_autoscaled {
             Some(false) => return true,
             _ if is_persons && self.in_git(object, work).iter().all(has_count) => return true,
-            Some(true) if is_persons => self.omit(object, autoscalers::autoscaled(object.id())),
+            Some(true) if is_persons => {
+                let report = autoscalers::autoscaled(object.id(), listed.name_of(object));
+                self.omit(object, report);
+            }
             Some(true) => {}
             None => self.omit(object, autoscalers::unknown(object.id())),
         }

@@ -101,14 +101,14 @@ impl<'a> Work<'a> {
             }
 
             let id = edit.id().clone();
+            let report = model::pause::refusal(&id).of_fields(&paused);
             if edit.is_paused() {
                 differences
                     .paused
                     .extend(paused.into_iter().map(|field| (id.clone(), field)));
             }
-            differences
-                .omitted
-                .insert(id.clone(), model::pause::refusal(&id));
+            differences.of_fields.push(report.clone());
+            differences.omitted.insert(id, report);
             *edit = edit.only(rest);
             edit.changed_fields() != Some(&[])
         });
@@ -154,7 +154,10 @@ impl<'a> Work<'a> {
                     .filter(|name| !name.is_empty()),
             });
         refusal.at = refusal.at.or(at);
-        refusal
+        match field {
+            Some(field) => refusal.of_fields([field]),
+            None => refusal,
+        }
     }
 
     /// Gives each object of the release its decision.
@@ -164,8 +167,9 @@ impl<'a> Work<'a> {
                 .refusals
                 .iter()
                 .filter(|refusal| refusal.object.as_ref() == Some(id));
-            let mut refusals =
-                Vec::from_iter(own.map(|refusal| self.located(refusal.clone(), None))).into_iter();
+            let refusals = Vec::from_iter(own.map(|refusal| self.located(refusal.clone(), None)));
+            outcome.differences.of_fields.extend_from_slice(&refusals);
+            let mut refusals = refusals.into_iter();
             let file = self
                 .report
                 .values

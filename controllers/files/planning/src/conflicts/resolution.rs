@@ -127,6 +127,11 @@ impl Resolution {
 
     /// Returns the report about the fields of a document that Git keeps.
     pub fn report(&self, id: &ResourceId) -> Option<Refusal> {
+        let kept = self.verdicts.iter().filter(|(_, it)| it.keeps_git());
+        Some(self.explain(id)?.of_fields(kept.map(|(field, _)| field)))
+    }
+
+    fn explain(&self, id: &ResourceId) -> Option<Refusal> {
         let (_, verdict) = self
             .verdicts
             .iter()

@@ -5,6 +5,7 @@
 //! directories in place.
 
 pub(super) mod applied;
+mod culprits;
 pub(super) mod deployed;
 pub(super) mod overridden;
 pub(super) mod overridden_new;

@@ -137,5 +137,6 @@ fn refusal(object: &Edit, path: &RepoPath, applier: &str, effect: Effect) -> Ref
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use model::edit::OldValue;
 use model::fields::{copies_other_fields, copy_fields, masked_values};
-use model::{Edit, FieldPath, Location, ReadError, ResourceId};
+use model::{Edit, FieldPath, Location, ReadError, RefusedField, ResourceId};
 use serde_json::Value;
 
 use super::deployed::differ;
@@ -117,6 +117,7 @@ impl RenderedFolder<'_> {
         Removed {
             names,
             refused,
+            unwritten: Vec::new(),
             at: self.location(id),
             cause: Cause::Applier,
             applier: supply.map_or_else(|| "the applier".to_owned(), |supply| supply.title()),
@@ -299,6 +300,8 @@ struct Removed {
     names: Vec<String>,
     /// Empty if the edit ends with the applier's own values.
     refused: Vec<FieldPath>,
+    /// Those, and the fields that stay out with them.
+    unwritten: Vec<RefusedField>,
     at: Option<Location>,
     applier: String,
     cause: Cause,
@@ -427,10 +430,14 @@ pub(in crate::plan) fn take_out(
         let named = supplied.iter().chain(&held);
         let mut names = Vec::from_iter(named.map(|it| name(it.clone(), &rendered)));
         names.dedup();
-        let removed = folder.removed(object.id(), object.applier(), names, supplied);
-        found
-            .0
-            .insert(object.id().clone(), Removed { cause, ..removed });
+        let unwritten = supplied.iter().chain(&held);
+        let unwritten = super::culprits::of_fields(unwritten, &rendered, object, folder.policy);
+        let removed = Removed {
+            unwritten,
+            cause,
+            ..folder.removed(object.id(), object.applier(), names, supplied)
+        };
+        found.0.insert(object.id().clone(), removed);
         if written.is_empty() {
             emptied.push(id.clone());
         } else {
@@ -450,6 +457,7 @@ impl SuppliedFields {
             let Removed {
                 names,
                 refused,
+                unwritten: unwritten_fields,
                 at,
                 applier,
                 cause,
@@ -487,6 +495,8 @@ impl SuppliedFields {
                         .clone_into(&mut refusal.remedy);
                 }
             }
+            refusal.fields = unwritten_fields;
+            outcome.differences.of_fields.push(refusal.clone());
             match &mut decisions[index].decision {
                 Decision::Refused(_) => continue,
                 decision @ Decision::NoChange => *decision = Decision::refused(refusal),

@@ -157,5 +157,6 @@ fn refusal(code: RefusalCode, id: &ResourceId, message: String, remedy: &str) ->
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

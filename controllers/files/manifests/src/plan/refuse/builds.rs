@@ -198,6 +198,7 @@ pub(crate) fn unknown_readers(reason: &str) -> Refusal {
         remedy: "the edit waits and is tried again".to_owned(),
         waits: true,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -268,6 +269,7 @@ pub(super) fn of_build(
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -290,6 +292,7 @@ pub(crate) fn ambiguous(id: &ResourceId, roots: &[&FolderPath]) -> Refusal {
             .to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -359,6 +362,7 @@ pub(crate) fn unrendered(id: &ResourceId, path: &RepoPath, root: &FolderPath) ->
         remedy: "keep the template inside of that folder, or point spec.path at it".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

@@ -40,6 +40,7 @@ pub(crate) fn sensitive(id: &ResourceId, document: Option<&Document>) -> Refusal
         remedy: "configure encryption for the target, or remove the type from its rules".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -61,6 +62,7 @@ pub(crate) fn not_encrypted(
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -174,6 +176,7 @@ pub(crate) fn applied_elsewhere(object: &Edit, owner: &ApplierOwner) -> Refusal 
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -190,6 +193,7 @@ pub(crate) fn removed_folder(folder: &model::FolderPath) -> Refusal {
         remedy: "delete the GitTarget, replace it with one for the new path, or commit a file to the folder".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -211,6 +215,7 @@ pub(crate) fn unapplied(id: &ResourceId, path: &model::RepoPath, cause: &str) ->
             .to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -238,6 +243,7 @@ pub(crate) fn supplied(
         remedy: "change what supplies it, such as the applier's images, patches or substitution variables, or undo the change in the cluster".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -262,6 +268,7 @@ pub(crate) fn revealing_annotations(object: &DesiredObject) -> Refusal {
         remedy: "remove the annotation, and once that is committed add it again without the value; if the document in Git already has it, remove it there and rotate the value".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -404,6 +411,7 @@ pub(crate) fn shadowed(id: &ResourceId, path: &RepoPath, hidden: &Shadow) -> Ref
         remedy: "remove the pattern, or place the object at another path".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -437,6 +445,7 @@ pub(crate) fn several_namespaces(
         remedy: "unset spec.serializeNamespace, or use one target for each namespace".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -484,6 +493,7 @@ pub(crate) fn folder(id: &ResourceId, issues: &[Refusal]) -> Refusal {
         remedy: "resolve the issues of the folder".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -566,6 +576,7 @@ fn edit_refusal(id: &ResourceId, at: Location) -> Refusal {
         remedy: String::new(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

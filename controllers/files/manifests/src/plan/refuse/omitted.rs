@@ -119,5 +119,6 @@ fn omitted(
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

@@ -99,7 +99,9 @@ impl Comparison<'_> {
             let name = self.names(vec![field.clone()], &[&live]).next();
             at.field = name.map(|it| it.trim_start_matches('.').to_owned());
         }
+        let refusal = refusal.of_fields([&field]);
         self.add_fields(vec![field], &[&live]);
+        self.differences.of_fields.push(refusal.clone());
         self.differences
             .omitted
             .entry(self.object.id().clone())

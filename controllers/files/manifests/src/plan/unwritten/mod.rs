@@ -29,6 +29,8 @@ pub struct Differences {
     pub in_settings: BTreeMap<ResourceId, model::RepoPath>,
     /// The objects that differ and are left out, wholly or in part, although nobody asked for that.
     pub omitted: BTreeMap<ResourceId, Refusal>,
+    /// The refusals and omissions of single fields. The first that names a field counts, before those of its object.
+    pub of_fields: Vec<Refusal>,
     /// The objects with values that cannot be compared with Git. Only a change of such a value shows an edit.
     pub opaque: BTreeMap<ResourceId, OpaqueValues>,
     /// The new autoscalers whose workloads have a replica count in Git, each with its warning.
