@@ -1,26 +1,27 @@
 //! Keeps the published `GitChange` objects equal to the change log and the lost edits, and renders only the rows that changed.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use aggregation::{ObjectKey, SnapshotPublisher};
 use jiff::Timestamp;
 use model::{RefusalCode, TargetKey};
-use status_store::change_log::{ChangeReader, Row, RowKey};
-use status_store::{ChangeState, ChangeSubject, Unwritten};
+use status_store::Unwritten;
+use status_store::change_log::ChangeReader;
+use status_store::ledger::{EditId, Entry};
 
 use crate::{PlanSource, git_change};
 
 pub(crate) struct ChangeProjection {
     pub(crate) log: ChangeReader,
     publisher: SnapshotPublisher,
-    shown: HashMap<(TargetKey, RowKey), Shown>,
+    shown: BTreeMap<EditId, Shown>,
     /// The views of the lost edits that have no row.
     without_row: Vec<ObjectKey>,
 }
 
 struct Shown {
-    row: Arc<Row>,
+    row: Arc<Entry>,
     keys: Vec<ObjectKey>,
     facts: Facts,
 }
@@ -39,7 +40,7 @@ impl ChangeProjection {
         Self {
             log,
             publisher,
-            shown: HashMap::new(),
+            shown: BTreeMap::new(),
             without_row: Vec::new(),
         }
     }
@@ -62,7 +63,7 @@ impl ChangeProjection {
                         .as_ref()
                         .and_then(|id| planner.served(target, &id.type_id));
                     let row =
-                        served.and_then(|served| Row::of_lost(target, entry, Arc::new(served)));
+                        served.and_then(|served| Entry::of_lost(target, entry, Arc::new(served)));
                     objects.extend(
                         row.iter()
                             .flat_map(|row| git_change::project(planner, row, true)),
@@ -84,9 +85,9 @@ impl ChangeProjection {
                 let facts = Facts {
                     is_own_cluster,
                     has_local_editors,
-                    is_lost: lost_rows.contains(&row.key()),
+                    is_lost: lost_rows.contains(&row.id),
                 };
-                let key = (target.clone(), row.key());
+                let key = row.id.clone();
                 let is_same = |it: &Shown| Arc::ptr_eq(&it.row, &row) && it.facts == facts;
                 if old.get(&key).is_some_and(is_same) {
                     self.shown.extend(old.remove_entry(&key));
@@ -104,31 +105,23 @@ impl ChangeProjection {
 }
 
 /// Returns the rows of the edits that an entry reports as lost. If none has its fields, it is the object's last unwritten one.
-fn rows_of(lost: &Unwritten, rows: &[Arc<Row>]) -> Vec<(u64, u64)> {
-    let is_candidate = |row: &&Arc<Row>| {
-        let is_of_object = matches!(&row.report.subject, ChangeSubject::Object(id, _) if Some(id) == lost.refusal.object.as_ref());
-        is_of_object
-            && row.report.at <= lost.since
-            && matches!(row.report.state, ChangeState::NotWritten { .. })
+fn rows_of(lost: &Unwritten, rows: &[Arc<Entry>]) -> Vec<EditId> {
+    let is_candidate = |row: &&Arc<Entry>| {
+        row.id.object() == lost.refusal.object.as_ref()
+            && row.id.object().is_some()
+            && row.at <= lost.since
+            && !row.is_pending()
+            && row.cause().is_some()
     };
     let candidates = rows
         .iter()
         .filter(|_| lost.refusal.code != RefusalCode::NotWatched)
         .filter(is_candidate);
 
-    let last_with = |field: &String| {
-        candidates
-            .clone()
-            .rfind(|row| row.report.fields.contains(field))
-    };
-    let found = Vec::from_iter(
-        lost.fields
-            .iter()
-            .filter_map(last_with)
-            .map(|row| row.key()),
-    );
-    match found.is_empty() {
-        true => Vec::from_iter(candidates.clone().next_back().map(|row| row.key())),
-        false => found,
+    let last_with = |field: &String| candidates.clone().rfind(|row| row.names().contains(field));
+    let mut found = Vec::from_iter(lost.fields.iter().filter_map(last_with));
+    if found.is_empty() {
+        found.extend(candidates.clone().next_back());
     }
+    found.into_iter().map(|row| row.id.clone()).collect()
 }

@@ -5,16 +5,18 @@ use std::sync::Arc;
 use aggregation::openapi::schema_of;
 use aggregation::table::age;
 use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
-use crds::views::change::{self, FieldValues, Spec, State, Status};
+use crds::views::change::{self, FieldStatus, FieldValues, Spec, State, Status};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
-use model::Operation;
 use model::fields::Place;
+use model::{Operation, RefusalCode};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
-use status_store::change_log::{EditResult, Liveness, ProposalState, Row};
-use status_store::{ChangeState, ChangeSubject, EditedValue, Kept};
+use status_store::ledger::{
+    ChangeSubject, Commit, EditResult, Entry, FieldEdit, Held, InGit, Kept, Live, ProposalState,
+    Whereabouts,
+};
 
 use crate::fields::{Content, at, column, object_ref, text_at};
 use crate::time::timestamp;
@@ -54,12 +56,16 @@ struct Body {
     status: Status,
 }
 
-fn field_values(value: &EditedValue) -> FieldValues {
-    let json = |kept: &Kept| match kept {
+fn field_values(field: &FieldEdit) -> FieldValues {
+    let json = |held: &Held| match &held.shown {
         Kept::Value(value) => Some(value.to_string()),
-        Kept::Absent | Kept::Masked => None,
+        Kept::Absent | Kept::Masked(_) => None,
     };
-    let (old_position, new_parents) = match value.place {
+    let [old_mask, new_mask] = [&field.old, &field.new].map(|held| match held.shown {
+        Kept::Masked(why) => Some(why),
+        Kept::Absent | Kept::Value(_) => None,
+    });
+    let (old_position, new_parents) = match field.place {
         Some(Place::Position(position)) => (Some(position), None),
         Some(Place::NewParents(count)) => (None, Some(count)),
         None => (None, None),
@@ -67,11 +73,12 @@ fn field_values(value: &EditedValue) -> FieldValues {
     FieldValues {
         old_position,
         new_parents,
-        field: value.field.to_string(),
-        old: json(&value.old),
-        new: json(&value.new),
-        old_masked: (value.old == Kept::Masked).then_some(true),
-        new_masked: (value.new == Kept::Masked).then_some(true),
+        field: field.name.to_string(),
+        old: json(&field.old),
+        new: json(&field.new),
+        old_masked: old_mask.map(|_| true),
+        new_masked: new_mask.map(|_| true),
+        masked_because: new_mask.or(old_mask).map(|why| format!("{why:?}")),
     }
 }
 
@@ -149,41 +156,39 @@ impl Resource for GitChanges {
     }
 }
 
-/// Returns the view of a row, and its copy if it has one.
-pub(crate) fn project(planner: &dyn PlanSource, row: &Row, is_lost: bool) -> Vec<Object> {
-    let (report, target) = (&row.report, &row.report.target);
-    let (operation, id, collection) = match &report.subject {
+/// Returns the view of an entry, and its copy if it has one. `is_lost` says that its target lists it as a lost edit.
+pub(crate) fn project(planner: &dyn PlanSource, entry: &Entry, is_lost: bool) -> Vec<Object> {
+    let target = &entry.id.target;
+    let (operation, id, collection) = match &entry.id.subject {
         ChangeSubject::Object(id, Operation::Create) => ("Create", Some(id), None),
         ChangeSubject::Object(id, Operation::Update) => ("Update", Some(id), None),
         ChangeSubject::Object(id, Operation::Delete) => ("Delete", Some(id), None),
         ChangeSubject::Snapshot(collection) => ("Snapshot", None, Some(collection)),
     };
-    let has_all_fields = report.edit.as_ref().is_some_and(|it| it.has_all_fields);
+    let has_all_fields = entry.edit.as_ref().is_some_and(|it| it.has_all_fields);
+    let with_values = || entry.fields.iter().filter(|field| field.has_values);
     let body = |content: Content, is_copy: bool| Body {
         spec: Spec {
             git_target: target.name.to_string(),
             git_target_namespace: is_copy.then(|| target.namespace.to_string()),
             operation: operation.to_owned(),
-            object: id.map(|id| object_ref(id, Some(&report.served))),
+            object: id.map(|id| object_ref(id, Some(&entry.served))),
             collection: collection.map(ToString::to_string),
-            resource_version: report.resource_version.clone(),
-            author: content.author(&report.author),
-            fields: content.field_names(&report.fields, Some(&report.served)),
+            resource_version: entry.resource_version.clone(),
+            author: content.author(&entry.author),
+            fields: content.field_names(&entry.names(), Some(&entry.served)),
             values: match content {
-                Content::Shown => row.values().iter().map(field_values).collect(),
+                Content::Shown => with_values().map(field_values).collect(),
                 Content::Hidden => Vec::new(),
             },
             has_all_fields: (content == Content::Shown && has_all_fields).then_some(true),
         },
-        status: Status {
-            lost: is_lost.then_some(true),
-            ..status(row, content, is_copy, is_lost)
-        },
+        status: status(entry, content, is_copy, is_lost),
     };
     let view = |is_copy| {
-        let name = names::of_change(target, report.at, report.id);
+        let name = names::of_change(&entry.id, entry.at);
         let mut object = names::view(KIND, target, name, &body(Content::Hidden, is_copy));
-        object.created = Some(timestamp(report.at));
+        object.created = Some(timestamp(entry.at));
         let requires = access::to_content(planner, target, id);
         names::restrict(&mut object, requires, &body(Content::Shown, is_copy));
         object
@@ -194,55 +199,81 @@ pub(crate) fn project(planner: &dyn PlanSource, row: &Row, is_lost: bool) -> Vec
     std::iter::once(view(false)).chain(copy).collect()
 }
 
-fn status(row: &Row, content: Content, is_copy: bool, is_lost: bool) -> Status {
-    let proposal = row.proposal.as_ref();
-    let state = match &row.report.state {
-        ChangeState::Pending => State::Pending,
-        ChangeState::Pushed(_) => match proposal.map(|it| it.state) {
-            None | Some(ProposalState::Merged) => State::Pushed,
-            Some(ProposalState::Proposed) => State::Proposed,
-            Some(ProposalState::Withdrawn) => State::Withdrawn,
-        },
-        ChangeState::Unchanged | ChangeState::Ignored => State::Unchanged,
-        ChangeState::NotWritten { .. } => State::NotWritten,
+/// Describes one field, or the sum of all. A copy has its cause in the editor's words.
+fn field_status(entry: &Entry, at: &Whereabouts, is_copy: bool, is_lost: bool) -> FieldStatus {
+    let commit = at.git.commit();
+    let state = match (&at.git, commit.and_then(Commit::proposal_state)) {
+        (InGit::Pending(_), _) => State::Pending,
+        (InGit::Unchanged, _) => State::Unchanged,
+        (InGit::Refused(_) | InGit::PartlyCommitted(..), _) => State::NotWritten,
+        (InGit::Committed(_), None | Some(ProposalState::Merged)) => State::Pushed,
+        (InGit::Committed(_), Some(ProposalState::Proposed)) => State::Proposed,
+        (InGit::Committed(_), Some(ProposalState::Withdrawn)) => State::Withdrawn,
     };
-    let cause = match is_copy {
-        true => row.cause_for_editor(),
-        false => row.cause().cloned(),
-    };
+    let cause = at.git.cause().map(|cause| match is_copy {
+        true => cause.of_edit(entry.applier.as_ref(), at.git.is_pending()),
+        false => status_store::Cause::clone(cause),
+    });
     let cause = cause.as_ref();
-    let result = row.result_beside(is_lost);
-    Status {
-        result: row.report.edit.as_ref().map(|_| on_the_wire(result)),
-        deployed: (row.result_in_git() == EditResult::Deployed).then_some(true),
-        kept_until: match row.liveness {
-            Some(Liveness::KeptUntil(until)) => Some(format!("{:.0}", timestamp(until))),
-            Some(Liveness::Reverted | Liveness::Released(_)) | None => None,
-        },
-        reverted: row.is_reverted().then_some(true),
-        lost: None,
-        diff: match content {
-            Content::Shown => row.diff().to_owned(),
-            Content::Hidden => String::new(),
-        },
+    FieldStatus {
+        field: String::new(),
         state,
-        commit: row.commit().map(ToString::to_string),
-        values_file: row
-            .commit()
-            .and(row.report.values_file.as_ref())
-            .filter(|_| !is_copy)
-            .map(ToString::to_string),
-        side_effects: match content {
-            Content::Shown => row.side_effects().to_vec(),
-            Content::Hidden => Vec::new(),
-        },
-        pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
+        result: on_the_wire(at.result()),
+        commit: commit.map(|commit| commit.id.to_string()),
+        deployed: (at.result_in_git() == EditResult::Deployed).then_some(true),
+        reverted: (at.live == Live::Reverted && entry.edit.is_some()).then_some(true),
+        lost: is_lost.then_some(true),
         reason: cause.map(|it| it.reason.clone()),
         issue: cause
             .and_then(|cause| cause.issue)
             .map(|issue| issue.as_str().to_owned()),
         message: cause.map(|it| it.message.clone()),
         remedy: cause.map(|it| it.remedy.clone()),
+    }
+}
+
+fn status(entry: &Entry, content: Content, is_copy: bool, is_lost: bool) -> Status {
+    let of_field = |field: &FieldEdit| {
+        // An edit of an unwatched object counts as lost too, but may still be live.
+        let is_unwatched = (field.git.cause()).is_some_and(|it| it.is(RefusalCode::NotWatched));
+        let has_left = matches!(field.live, Live::Reverted | Live::Overwritten);
+        let is_lost = is_lost && field.git.cause().is_some() && (has_left || is_unwatched);
+        FieldStatus {
+            field: field.name.to_string(),
+            ..field_status(entry, &entry.whereabouts_of(field), is_copy, is_lost)
+        }
+    };
+    let sum = field_status(entry, &entry.whereabouts(), is_copy, is_lost);
+    let (is_edit, is_shown) = (entry.edit.is_some(), content == Content::Shown);
+    let proposal = entry.commit().and_then(|commit| commit.proposal.as_ref());
+    Status {
+        state: sum.state,
+        result: is_edit.then_some(sum.result),
+        fields: match is_edit && is_shown {
+            true => entry.fields.iter().map(of_field).collect(),
+            false => Vec::new(),
+        },
+        commit: sum.commit,
+        deployed: sum.deployed,
+        kept_until: (entry.kept_until).map(|until| format!("{:.0}", timestamp(until))),
+        reverted: sum.reverted,
+        lost: sum.lost,
+        diff: match is_shown {
+            true => entry.diff().to_owned(),
+            false => String::new(),
+        },
+        values_file: (entry.values_file.as_ref())
+            .filter(|_| entry.commit().is_some() && !is_copy)
+            .map(ToString::to_string),
+        side_effects: match is_shown {
+            true => entry.side_effects().to_vec(),
+            false => Vec::new(),
+        },
+        pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
+        reason: sum.reason,
+        issue: sum.issue,
+        message: sum.message,
+        remedy: sum.remedy,
         content_hidden: None,
     }
 }

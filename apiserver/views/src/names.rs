@@ -6,6 +6,7 @@ use aggregation::{Object, ObjectKey, Permission, Restricted};
 use model::{Collection, Millis, Namespace, ObjectName, ResourceId, Scope, TargetKey};
 use serde::Serialize;
 use serde_json::{Map, Value};
+use status_store::ledger::EditId;
 use uuid::Uuid;
 
 const MAX_NAME: usize = 253;
@@ -36,8 +37,11 @@ pub(crate) fn variant(name: &str, identity: &str) -> String {
 }
 
 /// Returns the name of a change. Lists are sorted by name, so those of a target sort by time.
-pub(crate) fn of_change(target: &TargetKey, at: Millis, id: u64) -> String {
-    let suffix: String = base36(at, 8).chain(base36(id, 3)).collect();
+pub(crate) fn of_change(id: &EditId, at: Millis) -> String {
+    let target = &id.target;
+    let suffix: String = base36(at, 8)
+        .chain(base36(id.resource_version, 3))
+        .collect();
     let target = shortened(target.name.to_string(), MAX_NAME - suffix.len() - 1);
     format!("{target}.{suffix}")
 }

@@ -367,6 +367,7 @@ fn each_unwritten_entry_of_an_object_has_its_own_name_and_a_restricted_author() 
             remedy: String::new(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         },
         kind,
         fields: vec!["data.beta".to_owned()],

@@ -127,7 +127,7 @@ impl Reconcilers {
         let (event_recorder, queue) = EventRecorder::new(dropped.clone());
         let edits = EventRecorder::new(dropped.clone());
         let edit_reporter = EditReporter {
-            rows: supervisor.directory().subscribe_to_edits(),
+            updates: supervisor.directory().subscribe_to_edits(),
             stores: stores.clone(),
             recorder: edits.0.clone(),
         };

@@ -8,7 +8,7 @@ use model::{BranchName, GitBranchKey, GitProviderKey, KubeProviderKey, Millis, R
 use tokio::sync::{mpsc, watch};
 
 use crate::branch_view::BranchView;
-use crate::change_log::{ChangeLog, ChangeReader, Row};
+use crate::change_log::{ChangeLog, ChangeReader};
 use crate::publish::Reader;
 use crate::source_view::SourceView;
 
@@ -110,7 +110,7 @@ impl DirectoryReader {
     }
 
     /// Returns every later report of an edit, and each change of its pull request.
-    pub fn subscribe_to_edits(&self) -> mpsc::UnboundedReceiver<Row> {
+    pub fn subscribe_to_edits(&self) -> mpsc::UnboundedReceiver<crate::ledger::Update> {
         self.changes.subscribe_to_edits()
     }
 

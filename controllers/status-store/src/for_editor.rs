@@ -1,13 +1,13 @@
 //! What is reported to an editor about an edit that is not written.
 //!
 //! The planner's own message may name files, appliers and objects of other namespaces. So these texts are made of the
-//! typed reason alone, of the id of a commit, and of what her object shows: the name of one of its fields, or of its
-//! HelmRelease.
+//! typed reason alone, of the id of a commit, and of the name of what sets her field: its HelmRelease, or a
+//! [`Culprit`].
 
-use model::{ApplierOwner, IssueKind, Refusal};
+use model::{ApplierOwner, Culprit, IssueKind, Refusal};
 
 use crate::Cause;
-use crate::change::is_unplaced;
+use crate::cause::{is_about_secrets, is_unplaced};
 
 const IN_GIT: &str = "make the change in Git";
 const ASK: &str = "make the change in Git, or ask an administrator to run kubectl reverser status";
@@ -26,8 +26,7 @@ impl Cause {
         Self {
             reason: reason.to_owned(),
             issue,
-            field: None,
-            is_of_several: false,
+            culprit: None,
             yields_to: None,
             message: message.to_owned(),
             remedy: remedy.to_owned(),
@@ -44,12 +43,14 @@ impl Cause {
                 commit.as_str()
             );
             Refusal::REPEAT_ONCE_DEPLOYED.clone_into(&mut cause.remedy);
+        } else if let Some(culprit) = self.culprit.as_ref().filter(|_| !self.is_about_secrets()) {
+            (cause.message, cause.remedy) = texts_of_culprit(culprit);
         }
         cause
     }
 
-    /// The same. It names its field if that is one of several edited ones.
-    pub(crate) fn of_edit(&self, fields: &[String], waits: bool) -> Self {
+    /// The same, for an edit that may still wait. It names the object's HelmRelease, if that has failed.
+    pub fn of_edit(&self, applier: Option<&ApplierOwner>, waits: bool) -> Self {
         let mut cause = self.in_editors_words();
         let names_its_wait = matches!(
             self.issue,
@@ -65,29 +66,35 @@ impl Cause {
             "if that lasts, ask an administrator to run kubectl reverser status"
                 .clone_into(&mut cause.remedy);
         }
-
-        let names = fields.iter().map(|it| it.trim_start_matches('.'));
-        let mut refused = names.filter(|name| self.field.as_deref() == Some(name));
-        if let Some(field) = refused.next().filter(|_| fields.len() > 1) {
-            cause.message = format!("{field}: {}", cause.message);
-        } else if self.is_of_several {
-            let subject = "the object's edits of that moment have one result, and this holds for at least one";
-            cause.message = format!("{subject}: {}", cause.message);
+        if let (Some(IssueKind::HelmReleaseFailed), Some(release)) = (self.issue, applier) {
+            cause.message = cause.message.replace("its release", &release.to_string());
         }
         cause
     }
-
-    /// Names the HelmRelease of the edited object, if that has failed.
-    pub(crate) fn naming(mut self, applier: Option<&ApplierOwner>) -> Self {
-        if let (Some(IssueKind::HelmReleaseFailed), Some(release)) = (self.issue, applier) {
-            self.message = self.message.replace("its release", &release.to_string());
-        }
-        self
-    }
 }
 
-fn is_about_secrets(reason: &str) -> bool {
-    matches!(reason, "PasswordWithheld" | "SubstitutedSecret")
+/// Returns the message and the remedy.
+pub(crate) fn texts_of_culprit(culprit: &Culprit) -> (String, String) {
+    match culprit {
+        Culprit::Autoscaler(name) => (
+            format!("the HorizontalPodAutoscaler {name} sets the replica count"),
+            format!("change its minimum or maximum with kubectl edit hpa {name}"),
+        ),
+        Culprit::Variable { name, sources } => {
+            let place = match sources.is_empty() {
+                true => "where it is defined".to_owned(),
+                false => format!("in {}", sources.join(" or ")),
+            };
+            (
+                format!("Git has the variable ${{{name}}} there, which Flux substitutes"),
+                format!("change {name} {place}, or replace the variable in Git"),
+            )
+        }
+        Culprit::Label(key) => (
+            format!("a kustomization or the applier sets the label {key}"),
+            "change it there, in Git".to_owned(),
+        ),
+    }
 }
 
 #[rustfmt::skip]
@@ -155,18 +162,23 @@ mod tests {
     use model::RefusalCode;
 
     #[test]
-    fn an_edit_is_not_blamed_for_one_that_was_planned_with_it() {
-        let mut cause = crate::Cause::for_editor("PasswordWithheld", None);
+    fn a_variable_is_named_with_its_source_and_nothing_else_of_the_refusal() {
+        let cause = crate::Cause {
+            reason: RefusalCode::SuppliedByApplier.to_string(),
+            message: "clusters/prod/apps.yaml does not give it".to_owned(),
+            culprit: Some(model::Culprit::Variable {
+                name: "DOMAIN".to_owned(),
+                sources: vec!["ConfigMap cluster-vars".to_owned()],
+            }),
+            ..Default::default()
+        };
+        let told = cause.of_edit(None, false);
         assert_eq!(
-            cause.of_edit(&[], false).message,
-            "it looks like a credential"
-        );
-        cause.is_of_several = true;
-        assert!(
-            cause
-                .of_edit(&[], false)
-                .message
-                .ends_with("at least one: it looks like a credential")
+            [told.message, told.remedy],
+            [
+                "Git has the variable ${DOMAIN} there, which Flux substitutes",
+                "change DOMAIN in ConfigMap cluster-vars, or replace the variable in Git"
+            ]
         );
     }
 

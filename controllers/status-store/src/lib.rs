@@ -9,12 +9,12 @@
 
 pub mod applier_view;
 pub mod branch_view;
-pub mod change;
+mod cause;
 pub mod change_log;
 pub mod directory;
-mod edited_value;
 pub mod explanation;
 mod for_editor;
+pub mod ledger;
 pub mod metrics;
 pub mod processed;
 pub mod publish;
@@ -32,11 +32,8 @@ pub use branch_view::{
     LayoutView, ParentState, ParentView, PendingView, ProvedBy, Publication, PublicationErrorKind,
     PushView, Retention, StaleRecipients, TargetView, Unobserved, UnpublishedEdits, WindowView,
 };
-pub use change::{
-    AddedDocuments, Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, LaterWrite,
-};
+pub use cause::Cause;
 pub use directory::{BranchEntry, Directory, DirectoryReader, DirectoryWriter, SourceEntry};
-pub use edited_value::{EditedValue, Kept, Standing};
 pub use explanation::{Explanation, Explanations, MAX_EXPLAINED};
 pub use processed::Processed;
 pub use publish::{Publisher, Reader};

@@ -62,6 +62,9 @@ pub struct FieldValues {
     /// How many of the maps and lists above an added field are new too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_parents: Option<usize>,
+    /// Why a value is masked: Credential, MayBeSecret, NotChecked (until the edit is planned), TooLarge or Unknown.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub masked_because: Option<String>,
 }
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
@@ -75,6 +78,10 @@ pub struct Status {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<String>")]
     pub result: Option<EditResult>,
+    /// The result of each field of an edit, which the other keys here summarize. Only with capture: Edits, and if you
+    /// may see the content of the object.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fields: Vec<FieldStatus>,
     /// The full id of the commit that the operator pushed. With NotWritten, it has the part that could be written.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
@@ -120,6 +127,43 @@ pub struct Status {
     /// True if fields are left out because you may not see the content of the object.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub content_hidden: Option<bool>,
+}
+
+/// What has become of one field of an edit. The keys mean the same as those of the whole edit.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct FieldStatus {
+    /// The path of the field, in which a name that may be secret is masked. Empty for a created or deleted object.
+    pub field: String,
+    /// How far it has come on its way through Git.
+    pub state: State,
+    /// Where it is now. PartlyCommitted only if it has parts, as a new object has.
+    #[schemars(with = "String")]
+    pub result: EditResult,
+    /// The full id of the commit that has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// True once the object's applier has applied that commit or a later one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deployed: Option<bool>,
+    /// True if its applier has put an old value back, whether or not Git gets the field.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reverted: Option<bool>,
+    /// True if it was reverted before it reached Git, or its object is not watched.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost: Option<bool>,
+    /// The machine-readable reason why it waits or is not written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+    /// The exact problem, such as helm-release-failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub issue: Option<String>,
+    /// A human-readable explanation of that reason.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// How to get it written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use status_store::{FolderState, ParentView, ProvedBy, PublicationErrorKind};
 
 use crate::message::TargetConfig;
+use crate::results::{CheckedField, OfFields};
 use crate::state::{Draft, PendingWrite, WriteId};
 
 /// Input of one Git cycle.
@@ -266,6 +267,8 @@ pub struct Replay {
     pub write: Option<PendingWrite>,
     /// Refusals on the newer tip. All have folder scope if the folder itself was refused.
     pub refusals: Vec<Refusal>,
+    #[serde(default)]
+    pub of_fields: OfFields,
 }
 
 /// A draft's id and planning result.
@@ -311,15 +314,11 @@ pub struct Details {
     /// The new objects of a snapshot that belong to another target.
     #[serde(default)]
     pub handed_over: Vec<(TargetKey, ResourceId)>,
-    /// The fields that a commit window has edited, without secrets, if their names may have any.
+    /// The first fields that a commit window has edited, without secrets.
     #[serde(default, with = "crate::record::as_pairs")]
-    pub edited: BTreeMap<ResourceId, Vec<String>>,
-    /// The objects of a commit window in whose edited fields the text check has found no secret, before or after.
+    pub checked: BTreeMap<ResourceId, Vec<CheckedField>>,
     #[serde(default)]
-    pub without_secrets: BTreeSet<ResourceId>,
-    /// The edited fields of chart output that the values render now.
-    #[serde(default, with = "crate::record::as_pairs")]
-    pub in_values: BTreeMap<ResourceId, Vec<String>>,
+    pub of_fields: OfFields,
     /// The fields that differ.
     #[serde(with = "crate::record::as_pairs")]
     pub fields: BTreeMap<ResourceId, Vec<String>>,

@@ -15,5 +15,6 @@ pub mod message;
 pub mod pull_request;
 pub mod record;
 mod report;
+pub mod results;
 pub mod save;
 pub mod state;

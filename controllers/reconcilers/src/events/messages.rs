@@ -407,6 +407,7 @@ mod tests {
             remedy: "set spec.encryption".to_owned(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         };
         let pending = occurrence_event(
             &Occurrence::Refused {
@@ -450,6 +451,7 @@ mod tests {
             remedy: "mend the file, or list it in .gittargetignore".to_owned(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         };
         let about = ObjectReference {
             kind: Some("GitTarget".to_owned()),

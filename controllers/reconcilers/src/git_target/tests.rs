@@ -242,6 +242,7 @@ fn refusal(code: RefusalCode) -> Refusal {
         remedy: "change it".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 
@@ -933,6 +934,7 @@ fn a_waiting_change_is_not_in_sync_although_no_object_differs() {
         remedy: "add it".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     };
     let view = TargetView {
         waiting: Some(cause),

@@ -216,6 +216,7 @@ fn from_status(stored: &UnwrittenChange, is_owned: bool) -> Option<Unwritten> {
         remedy: stored.remedy.clone(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     };
     let entry = Unwritten {
         kind: status_store::UnwrittenKind::Fields,

@@ -1,46 +1,31 @@
-//! The recent changes of every target, in memory.
+//! Publishes the entries of every branch writer's [ledger](crate::ledger), also before a writer runs and after it.
 //!
-//! Each branch writer adds its reports through a [`ChangeRecorder`]. `rows` and `group` decide what is kept, `proposal`
-//! follows commits through their pull requests, `result` says where an edit is, and `stored` encodes the edits for the
-//! next process.
+//! Each writer exchanges them through a [`ChangeRecorder`]. `rows` has what is published.
 
-mod group;
-mod proposal;
-mod result;
-mod row;
 mod rows;
-mod stored;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use model::{GitBranchKey, Millis, TargetKey};
 use tokio::sync::{mpsc, watch};
 
-use crate::{AddedDocuments, ChangeReport, LaterWrite};
-pub use proposal::{ProposalEvent, ProposalState, ProposedCommit};
-pub use result::EditResult;
-pub use row::{EARLIER_PROCESS, Liveness, Rollout, Row, RowKey, WRITER_STOPPED};
-pub use rows::News;
-use rows::Rows;
-
-/// What a branch writer knows about the appliers of its targets.
-pub trait Progress {
-    /// Returns the position among the branch's tips of one that has the commit of a row; `None` for a row of another
-    /// branch, or while no tip is known.
-    fn tip_with(&self, row: &Row) -> Option<u64>;
-
-    /// Returns what the row's applier has made of that tip, or of a later one.
-    fn rollout(&self, row: &Row, tip: u64) -> Option<Rollout>;
-}
+use self::rows::Rows;
+pub use self::rows::{Liveness, News};
+pub use crate::ledger::stored::EncodedEdits;
+use crate::ledger::stored::{self, Encoder};
+use crate::ledger::{EditId, Entry, Ledger, ProposalEvent, Update};
 
 /// The log of a process. Clones share it.
 ///
 /// All branch writers change it under the channel's lock, because they share one memory budget.
 #[derive(Debug, Clone, Default)]
-pub struct ChangeLog(watch::Sender<Rows>);
+pub struct ChangeLog {
+    rows: watch::Sender<Rows>,
+    encoder: Arc<Mutex<Encoder>>,
+}
 
 /// The reading side of the log.
 #[derive(Debug)]
@@ -53,25 +38,28 @@ pub struct ChangeRecorder {
     writer: u64,
     /// The branch, if it has pull requests.
     proposed_on: Option<Arc<GitBranchKey>>,
+    /// How often the log had been restored at the last exchange.
+    restores: Option<u64>,
 }
 
 impl ChangeLog {
     /// Notes that a GitTarget exists. Other targets have only pending rows.
     pub fn add_target(&self, target: &TargetKey) {
-        self.0.send_modify(|rows| rows.add_target(target));
+        self.rows.send_modify(|rows| rows.add_target(target));
     }
 
     /// Removes the rows of a deleted GitTarget.
     pub fn remove_target(&self, target: &TargetKey) {
-        self.0.send_modify(|rows| rows.remove_target(target));
+        self.rows.send_modify(|rows| rows.remove_target(target));
     }
 
-    /// Returns a recorder. `writer` must be above that of every earlier one.
+    /// Returns a recorder. `writer` must differ from that of every earlier one.
     pub fn recorder(&self, writer: u64, proposed_on: Option<GitBranchKey>) -> ChangeRecorder {
         ChangeRecorder {
             log: self.clone(),
             writer,
             proposed_on: proposed_on.map(Arc::new),
+            restores: None,
         }
     }
 
@@ -79,57 +67,54 @@ impl ChangeLog {
     /// subscriber, which must keep reading.
     pub fn subscribe(&self) -> mpsc::UnboundedReceiver<News> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        self.0.send_modify(|rows| rows.subscriber = Some(sender));
+        self.rows.send_modify(|rows| rows.subscriber = Some(sender));
         receiver
     }
 
-    /// Returns every later state of the rows of edits, to a subscriber of its own.
-    pub(crate) fn subscribe_to_edits(&self) -> mpsc::UnboundedReceiver<Row> {
+    /// Returns what editors have to hear of their edits, to a subscriber of its own.
+    pub(crate) fn subscribe_to_edits(&self) -> mpsc::UnboundedReceiver<Update> {
         let (sender, receiver) = mpsc::unbounded_channel();
-        self.0
+        self.rows
             .send_modify(|rows| rows.edit_subscriber = Some(sender));
         receiver
     }
 
-    /// Lists a row of an earlier process. It is no news, so no subscriber gets it.
-    pub fn restore(&self, row: Row) {
-        self.0.send_modify(|rows| {
-            // The target may not have its branch writer yet.
-            rows.add_target(&row.report.target);
-            rows.list(row);
-        });
-    }
-
     /// Returns the records of the recent edits, for [`restore_edits`](Self::restore_edits).
-    pub fn encode_edits(&self, now: Millis) -> Vec<Vec<u8>> {
-        let rows = self.0.borrow().listed().into_values().flatten();
-        stored::encode(
-            &Vec::from_iter(rows.filter(|it| it.report.edit.is_some())),
-            now,
-        )
+    pub fn encode_edits(&self, now: Millis) -> EncodedEdits {
+        let listed = self.rows.borrow().entries.listed();
+        let mut encoder = self.encoder.lock().unwrap_or_else(PoisonError::into_inner);
+        encoder.encode(listed.into_values().flatten().collect(), now)
     }
 
-    /// Lists the edits that an earlier process has stored.
-    pub fn restore_edits(&self, records: &[impl AsRef<[u8]>]) {
-        let rows = records.iter().filter_map(|it| stored::decode(it.as_ref()));
-        rows.for_each(|row| self.restore(row));
+    /// Lists the edits that an earlier process has stored, of each the latest record. They are no news, so no subscriber
+    /// gets them. Returns how many records cannot be read.
+    pub fn restore_edits(&self, records: &[impl AsRef<[u8]>]) -> usize {
+        let decoded = records.iter().filter_map(|it| stored::decode(it.as_ref()));
+        let mut entries = Vec::from_iter(decoded);
+        let unreadable = records.len() - entries.len();
+
+        entries.sort_by_key(|entry| entry.revision);
+        let latest = BTreeMap::from_iter(entries.into_iter().map(|it| (it.id.clone(), it)));
+        self.rows
+            .send_modify(|rows| rows.restore(latest.into_values()));
+        unreadable
     }
 
-    /// Notes whether the edit of a listed row is still live.
-    pub fn set_liveness(&self, target: &TargetKey, row: RowKey, liveness: Option<Liveness>) {
-        self.0
-            .send_modify(|rows| rows.set_liveness(target, row, liveness));
+    /// Takes what `spec.keepLive` knows about a listed edit.
+    pub fn set_liveness(&self, id: &EditId, liveness: Option<Liveness>) {
+        self.rows
+            .send_modify(|rows| rows.set_liveness(id, liveness));
     }
 
     pub fn reader(&self) -> ChangeReader {
-        ChangeReader(self.0.subscribe())
+        ChangeReader(self.rows.subscribe())
     }
 }
 
 impl ChangeReader {
     /// Returns the rows of each target, oldest first. An unchanged row keeps its address.
-    pub fn now(&self) -> BTreeMap<TargetKey, Vec<Arc<Row>>> {
-        self.0.borrow().listed()
+    pub fn now(&self) -> BTreeMap<TargetKey, Vec<Arc<Entry>>> {
+        self.0.borrow().entries.listed()
     }
 
     /// Waits until the rows may have changed. Returns `false` once the log is dropped.
@@ -139,28 +124,20 @@ impl ChangeReader {
 }
 
 impl ChangeRecorder {
-    pub fn record(&self, report: ChangeReport) {
-        let row = Row {
-            writer: self.writer,
-            ..Row::of_earlier_process(report, self.proposed_on.clone().map(ProposedCommit::on))
-        };
-        self.log.0.send_modify(|rows| rows.record(row));
-    }
-
-    /// Gives the commit of new documents to the earlier changes of their objects, which had found no place.
-    pub fn note_added(&self, added: &AddedDocuments) {
-        self.log.0.send_modify(|rows| rows.note_added(added));
-    }
-
-    /// Notes what a write has done to the earlier edits of its object.
-    pub fn note_write(&self, write: &LaterWrite) {
-        self.log.0.send_if_modified(|rows| rows.note_write(write));
-    }
-
-    /// Notes which commits the appliers have applied or tried, also those of earlier writers.
-    pub fn note_progress(&self, progress: &dyn Progress) {
-        let log = &self.log.0;
-        log.send_if_modified(|rows| rows.note_progress(self.writer, progress));
+    /// Gives a ledger what earlier writers have known of its targets, and publishes its updates. Returns those.
+    pub fn exchange(&mut self, ledger: &mut Ledger) -> Vec<Update> {
+        ledger.propose_on(self.proposed_on.clone());
+        let mut updates = Vec::new();
+        self.log.rows.send_if_modified(|rows| {
+            let was_restored = self.restores.replace(rows.restores) != Some(rows.restores);
+            ledger.adopt(&rows.entries, was_restored);
+            updates = ledger.take_updates();
+            for update in &updates {
+                rows.publish(self.writer, update);
+            }
+            !updates.is_empty()
+        });
+        updates
     }
 
     /// Tells the subscriber of a commit that has removed overrides.
@@ -171,19 +148,26 @@ impl ChangeRecorder {
         overrides: &[model::overrides::Override],
     ) {
         let news = || News::Cleanup(target.clone(), commit.clone(), overrides.to_vec());
-        self.log.0.borrow().publish(news);
+        self.log.rows.borrow().tell(news);
     }
 
     /// Applies an event to the commits that were recorded for this branch, also by earlier writers.
-    pub fn follow(&self, event: &ProposalEvent) {
-        if let Some(branch) = &self.proposed_on {
-            self.log.0.send_modify(|rows| rows.follow(branch, event));
-        }
+    pub fn follow(&mut self, ledger: &mut Ledger, event: &ProposalEvent) {
+        let Some(branch) = self.proposed_on.clone() else {
+            return;
+        };
+        self.exchange(ledger);
+        let news = || News::Proposal(GitBranchKey::clone(&branch), event.clone());
+        self.log.rows.borrow().tell(news);
+        ledger.follow(event);
+        self.exchange(ledger);
     }
 }
 
 impl Drop for ChangeRecorder {
     fn drop(&mut self) {
-        self.log.0.send_modify(|rows| rows.interrupt(self.writer));
+        self.log
+            .rows
+            .send_modify(|rows| rows.interrupt(self.writer));
     }
 }

@@ -1,46 +1,63 @@
-//! Decides which changes the log keeps, and brings them up to date.
+//! The published entries, and who hears of their changes.
 
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::overrides::Override;
-use model::{CommitId, GitBranchKey, Millis, Namespace, TargetKey};
+use model::{CommitId, GitBranchKey, Millis, TargetKey};
 use tokio::sync::mpsc;
 
-use super::group::Group;
-use super::{EARLIER_PROCESS, Liveness, Progress, ProposalEvent, Rollout, Row, RowKey};
-use crate::{AddedDocuments, ChangeState, LaterWrite};
-
-/// How long an edit is listed at least, unless later ones of its namespace push it out.
-pub(super) const KEPT_FOR: Millis = 86_400_000;
-/// About how much memory the rows of all targets may take, together with their views.
-const MAX_BYTES: usize = 32 << 20;
+use crate::ledger::{EditId, Entries, Entry, Holder, ProposalEvent, Rollout, Stage, Topic, Update};
 
 /// What the subscriber of the log gets.
 #[derive(Debug, Clone)]
 pub enum News {
     /// A report of a branch writer.
-    Change(Box<Row>),
+    Change(Arc<Entry>),
+    /// A change that is no edit of its target, such as an applier's write.
+    Ignored(Arc<Entry>),
     /// It concerns every commit of the branch, also those that have no row any more.
     Proposal(GitBranchKey, ProposalEvent),
     /// A commit has removed overrides. It is no change of an object, so it gets no row.
     Cleanup(TargetKey, CommitId, Vec<Override>),
 }
 
-/// A target, and the namespace of its edits.
-type GroupKey = (TargetKey, Option<Namespace>);
+/// What only `spec.keepLive` knows about an edit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Liveness {
+    /// No applier reverts it before this wall time, unless Git changes its fields.
+    KeptUntil(Millis),
+    /// Its HelmRelease, which names no commit, has had a run with it.
+    Released(Rollout),
+}
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Rows {
+    pub(super) entries: Entries,
     /// Other targets have only pending rows.
     existing: BTreeSet<TargetKey>,
-    groups: BTreeMap<GroupKey, Group>,
-    by_size: BTreeSet<(usize, GroupKey)>,
-    bytes: usize,
+    /// The writer of each pending change.
+    writers: BTreeMap<EditId, u64>,
+    /// Until when each edit is kept live. The keeper may know that before the edit has its row.
+    kept: BTreeMap<EditId, Millis>,
+    /// How often stored records were added.
+    pub(super) restores: u64,
     pub(super) subscriber: Option<mpsc::UnboundedSender<News>>,
-    /// Gets the rows of edits, also when their pull request becomes known or their applier fails.
-    pub(super) edit_subscriber: Option<mpsc::UnboundedSender<Row>>,
+    pub(super) edit_subscriber: Option<mpsc::UnboundedSender<Update>>,
+}
+
+impl Default for Rows {
+    fn default() -> Self {
+        Self {
+            entries: Entries::new(Holder::ChangeLog),
+            existing: BTreeSet::new(),
+            writers: BTreeMap::new(),
+            kept: BTreeMap::new(),
+            restores: 0,
+            subscriber: None,
+            edit_subscriber: None,
+        }
+    }
 }
 
 impl Rows {
@@ -50,220 +67,121 @@ impl Rows {
 
     pub(super) fn remove_target(&mut self, target: &TargetKey) {
         self.existing.remove(target);
-        for key in self.keys_of(target) {
-            self.edit(key, |group| *group = Group::default());
-        }
+        self.entries.retain(|entry| entry.id.target != *target);
     }
 
-    pub(super) fn record(&mut self, row: Row) {
-        self.publish(|| News::Change(Box::new(row.clone())));
-        publish_edit(self.edit_subscriber.as_ref(), &row);
-        self.list(row);
-    }
-
-    pub(super) fn list(&mut self, mut row: Row) {
-        let target = row.report.target.clone();
-        let namespace = row.object().and_then(|id| id.namespace.clone());
-        // A report from before its target was configured does not know that it is an edit.
-        let candidates = [namespace.clone(), None].map(|it| (target.clone(), it));
-        let same = candidates.into_iter().find_map(|key| {
-            let same = self.groups.get(&key)?.same_as(&row)?;
-            Some((Arc::clone(same), key))
-        });
-        if let Some((same, key)) = same {
-            if stays_beside(&same, &row) {
-                return;
+    pub(super) fn publish(&mut self, writer: u64, update: &Update) {
+        let (entry, topics) = (&update.entry, &update.topics);
+        let is_ignored = topics.contains(&Topic::Ignored);
+        match entry.is_pending() && !is_ignored {
+            true => self.writers.insert(entry.id.clone(), writer),
+            false => self.writers.remove(&entry.id),
+        };
+        if is_ignored {
+            self.tell(|| News::Ignored(Arc::clone(entry)));
+            let known = self.entries.get(&entry.id);
+            if known.is_some_and(|known| known.stage() <= Stage::Pending) {
+                self.entries.remove(&entry.id);
             }
-            row.liveness = row.liveness.or(same.liveness);
-            row.standings.clone_from(&same.standings);
-            self.edit(key, |group| group.remove(same.key()));
+            return;
         }
 
-        let is_pending = row.report.state == ChangeState::Pending;
-        if row.is_listed() && (is_pending || self.existing.contains(&target)) {
-            let key = (target, namespace.filter(|_| row.report.edit.is_some()));
-            self.edit(key, |group| group.insert(row));
-            self.keep_budget();
+        if topics.contains(&Topic::Reported) {
+            self.tell(|| News::Change(Arc::clone(entry)));
         }
+        if topics.contains(&Topic::Progress) || topics.contains(&Topic::Reverted) {
+            self.tell_editor(update.clone());
+        }
+        let entry = match self.entries.get(&entry.id) {
+            Some(known) if known.stage() > entry.stage() => Entry::clone(known).completed_by(entry),
+            Some(known) => Entry::clone(entry).completed_by(known),
+            None => Entry::clone(entry),
+        };
+        self.list(entry);
     }
 
-    pub(super) fn note_added(&mut self, added: &AddedDocuments) {
-        for key in self.keys_of(&added.target) {
-            self.edit(key, |group| {
-                for mut row in group.unplaced(&added.objects) {
-                    row.report.state = ChangeState::Pushed(added.commit.clone());
-                    group.remove(row.key());
-                    group.insert(row);
+    pub(super) fn restore(&mut self, entries: impl Iterator<Item = Entry>) {
+        self.restores += 1;
+        for stored in entries {
+            // The target may not have its branch writer yet.
+            self.add_target(&stored.id.target);
+            match self.entries.get(&stored.id) {
+                None => self.insert(stored),
+                Some(own) if own.stage() > stored.stage() => {
+                    self.list(Entry::clone(own).completed_by(&stored));
                 }
-            });
+                Some(own) => self.list(stored.completed_by(own)),
+            }
         }
     }
 
-    /// Returns whether a row has changed.
-    pub(super) fn note_write(&mut self, write: &LaterWrite) -> bool {
-        let key = (write.target.clone(), write.object.namespace.clone());
-        let rows = self
-            .groups
-            .get_mut(&key)
-            .into_iter()
-            .flat_map(Group::all_mut);
-        let state = LazyCell::new(|| write.edit.as_ref().map(|it| it.value_with_withheld()));
-        let mut has_changed = false;
-        for row in rows.filter(|row| row.is_before(write)) {
-            let standings = row.standings_after(write, state.as_ref());
-            if standings != row.standings {
-                Arc::make_mut(row).standings = standings;
-                has_changed = true;
-            }
-        }
-        has_changed
-    }
-
-    /// Returns whether a row has changed.
-    pub(super) fn note_progress(&mut self, writer: u64, progress: &dyn Progress) -> bool {
-        let mut has_changed = false;
-        let rows = self
-            .groups
-            .values_mut()
-            .flat_map(|it| it.ended.values_mut());
-        for row in rows.filter(|row| row.awaits_rollout()) {
-            let known = row.tip.filter(|(of, _)| *of == writer).map(|(_, tip)| tip);
-            let Some(tip) = known.or_else(|| progress.tip_with(row)) else {
-                continue;
-            };
-            let rollout = progress.rollout(row, tip).or(row.rollout);
-            if known.is_some() && rollout == row.rollout {
-                continue;
-            }
-            let has_begun_to_fail = rollout == Some(Rollout::Failed) && row.rollout != rollout;
-            let row = Arc::make_mut(row);
-            (row.tip, row.rollout) = (Some((writer, tip)), rollout);
-            if has_begun_to_fail {
-                publish_edit(self.edit_subscriber.as_ref(), row);
-            }
-            has_changed = true;
-        }
-        has_changed
-    }
-
-    pub(super) fn set_liveness(
-        &mut self,
-        target: &TargetKey,
-        key: RowKey,
-        liveness: Option<Liveness>,
-    ) {
-        let groups = self.groups.range_mut((target.clone(), None)..);
-        let mut groups = groups.take_while(|((of, _), _)| of == target);
-        let found = groups.find_map(|(_, it)| it.pending.get_mut(&key).or(it.ended.get_mut(&key)));
-        let Some(row) = found.map(Arc::make_mut) else {
+    pub(super) fn set_liveness(&mut self, id: &EditId, liveness: Option<Liveness>) {
+        match liveness {
+            Some(Liveness::KeptUntil(until)) => self.kept.insert(id.clone(), until),
+            Some(Liveness::Released(_)) | None => self.kept.remove(id),
+        };
+        let Some(entry) = self.entries.get(id).map(|entry| Entry::clone(entry)) else {
             return;
         };
-        row.liveness = liveness;
-        if let Some(Liveness::Released(rollout)) = liveness
-            && row.rollout.replace(rollout).is_none()
-            && rollout == Rollout::Failed
-        {
-            publish_edit(self.edit_subscriber.as_ref(), row);
+        match liveness {
+            Some(Liveness::Released(rollout)) => self.note_release(entry, rollout),
+            // That is not stored, so the record stays.
+            Some(Liveness::KeptUntil(_)) | None => self.insert(entry),
         }
     }
 
-    pub(super) fn follow(&mut self, branch: &GitBranchKey, event: &ProposalEvent) {
-        self.publish(|| News::Proposal(branch.clone(), event.clone()));
-        for row in self
-            .groups
-            .values_mut()
-            .flat_map(|it| it.ended.values_mut())
-        {
-            if let Some((before, commit)) = row.proposal.as_ref().zip(row.commit()) {
-                let after = before.clone().after(branch, event, commit);
-                if after != *before {
-                    Arc::make_mut(row).proposal = Some(after);
-                    publish_edit(self.edit_subscriber.as_ref(), row);
-                }
-            }
+    fn note_release(&mut self, mut entry: Entry, rollout: Rollout) {
+        let is_first = entry.commit().is_some_and(|it| it.rollout.is_none());
+        for commit in entry.commits_mut() {
+            commit.rollout = Some(rollout);
         }
+        if is_first && rollout == Rollout::Failed {
+            self.tell_editor(Update {
+                entry: Arc::new(entry.clone()),
+                topics: [Topic::Progress].into(),
+            });
+        }
+        self.list(entry);
     }
 
     /// Ends the pending rows of a writer that has stopped.
     pub(super) fn interrupt(&mut self, writer: u64) {
-        let pending = self.groups.values().flat_map(|it| it.pending.values());
-        let own = Vec::from_iter(pending.filter(|row| row.writer == writer).cloned());
-        for row in own
-            .into_iter()
-            .map(|it| Arc::unwrap_or_clone(it).interrupted())
-        {
-            self.publish(|| News::Change(Box::new(row.clone())));
-            self.list(row);
+        let own = Vec::from_iter(self.writers.extract_if(.., |_, of| *of == writer));
+        for (id, _) in own {
+            if let Some(entry) = self.entries.get(&id).filter(|entry| entry.is_pending()) {
+                let entry = Entry::clone(entry).interrupted();
+                self.tell(|| News::Change(Arc::new(entry.clone())));
+                self.list(entry);
+            }
         }
     }
 
-    pub(super) fn listed(&self) -> BTreeMap<TargetKey, Vec<Arc<Row>>> {
-        let mut all = BTreeMap::<_, Vec<_>>::new();
-        for ((target, _), group) in self.groups.iter().filter(|(_, it)| it.bytes > 0) {
-            all.entry(target.clone())
-                .or_default()
-                .extend(group.listed());
+    fn list(&mut self, mut entry: Entry) {
+        entry.revision += 1;
+        // A snapshot is only of interest with its commit.
+        let has_row = entry.id.object().is_some() || entry.commit().is_some();
+        match has_row && (entry.is_pending() || self.existing.contains(&entry.id.target)) {
+            true => self.insert(entry),
+            false => self.entries.remove(&entry.id),
         }
-        all.values_mut()
-            .for_each(|rows| rows.sort_by_key(|row| row.key()));
-        all
     }
 
-    pub(super) fn publish(&self, news: impl FnOnce() -> News) {
+    fn insert(&mut self, mut entry: Entry) {
+        entry.kept_until = self.kept.get(&entry.id).copied();
+        self.entries.insert(Arc::new(entry));
+    }
+
+    pub(super) fn tell(&self, news: impl FnOnce() -> News) {
         if let Some(subscriber) = &self.subscriber {
             let _ended = subscriber.send(news());
         }
     }
 
-    fn keys_of(&self, target: &TargetKey) -> Vec<GroupKey> {
-        let keys = self
-            .groups
-            .range((target.clone(), None)..)
-            .map(|(key, _)| key);
-        keys.take_while(|(of, _)| of == target).cloned().collect()
-    }
-
-    /// Evicts from the largest group, so that each keeps at least an equal share.
-    fn keep_budget(&mut self) {
-        while self.bytes > MAX_BYTES
-            && let Some((_, largest)) = self.by_size.last()
+    fn tell_editor(&self, update: Update) {
+        if let Some(subscriber) = self.edit_subscriber.as_ref()
+            && update.entry.edit.is_some()
         {
-            self.edit(largest.clone(), Group::evict_oldest);
+            let _ended = subscriber.send(update);
         }
-    }
-
-    fn edit(&mut self, key: GroupKey, edit: impl FnOnce(&mut Group)) {
-        let group = self.groups.entry(key.clone()).or_default();
-        let before = (group.bytes, key);
-        edit(group);
-        self.by_size.remove(&before);
-        let (bytes, key) = before;
-        self.bytes = self.bytes - bytes + group.bytes;
-        if group.bytes > 0 {
-            self.by_size.insert((group.bytes, key));
-        } else if !self.existing.contains(&key.0) {
-            self.groups.remove(&key);
-        }
-    }
-}
-
-/// Returns whether a listed row says more than another of the same change, which is then left out.
-fn stays_beside(listed: &Row, new: &Row) -> bool {
-    match (
-        listed.writer == EARLIER_PROCESS,
-        new.writer == EARLIER_PROCESS,
-    ) {
-        (false, false) => false,
-        // The new writer only finds that Git has it already.
-        (true, false) => listed.commit().is_some() && new.commit().is_none(),
-        (false, true) => listed.commit().is_some() || new.commit().is_none(),
-        // `spec.keepLive` restores a proposed edit too, with less of its record.
-        (true, true) => listed.commit().is_some() && new.values().len() <= listed.values().len(),
-    }
-}
-
-fn publish_edit(subscriber: Option<&mpsc::UnboundedSender<Row>>, row: &Row) {
-    if let Some(subscriber) = subscriber.filter(|_| row.report.edit.is_some()) {
-        let _ended = subscriber.send(row.clone());
     }
 }

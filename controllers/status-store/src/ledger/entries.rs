@@ -1,139 +1,221 @@
-//! The rows that share a limit: the edits of one namespace, or the other changes of a target.
+//! A bounded set of entries. The edits of each namespace share a limit, and so do the other changes of a target.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use model::{Operation, ResourceId};
+use model::{Millis, Namespace, ResourceId, TargetKey};
 
-use super::rows::KEPT_FOR;
-use super::{EARLIER_PROCESS, Row, RowKey};
-use crate::change::is_unplaced;
-use crate::{ChangeState, ChangeSubject};
+use super::{EditId, Entry};
 
-/// How many changes are listed.
-const MAX_ROWS: usize = 200;
+/// How long an edit is kept at least, unless later ones of its namespace push it out.
+pub(super) const KEPT_FOR: Millis = 86_400_000;
+/// How many changes of a group are listed.
+const MAX_RECENT: usize = 200;
 /// How many older edits that Git lacks are listed besides.
-const MAX_KEPT: usize = 100;
+const MAX_OLDER: usize = 100;
+/// About how much memory the entries of one holder may take.
+const MAX_BYTES: usize = 32 << 20;
+/// An entry and its view, without the texts of unbounded length. The view is most of it.
+const ENTRY_BYTES: usize = 8 << 10;
 
-#[derive(Debug, Default)]
-pub(super) struct Group {
-    /// Limited separately, so that an applier's writes, which end as `Ignored`, evict no outcome.
-    pub(super) pending: BTreeMap<RowKey, Arc<Row>>,
-    pub(super) ended: BTreeMap<RowKey, Arc<Row>>,
+/// Who keeps the entries.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Holder {
+    /// It never drops a change that is on its way. The buffer of its branch bounds those.
+    Ledger,
+    ChangeLog,
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Entries {
+    holder: Holder,
+    all: BTreeMap<EditId, Arc<Entry>>,
+    groups: BTreeMap<GroupKey, Group>,
+    by_size: BTreeSet<(usize, GroupKey)>,
+    bytes: usize,
+}
+
+/// A target, and the namespace of its edits.
+type GroupKey = (TargetKey, Option<Namespace>);
+type Age = (Millis, u64, EditId);
+
+#[derive(Debug, Clone, Default)]
+struct Group {
+    /// Limited separately, so that changes which turn out to be an applier's evict no result.
+    pending: BTreeSet<Age>,
+    ended: BTreeSet<Age>,
     /// Unwritten edits that later changes have pushed out of `ended`.
-    kept: BTreeMap<RowKey, Arc<Row>>,
-    /// No row up to this one comes back.
-    evicted: Option<RowKey>,
-    pub(super) bytes: usize,
+    older: BTreeSet<Age>,
+    bytes: usize,
 }
 
-/// Whether its editor may still want to repeat it.
-fn is_kept_longer(row: &Row) -> bool {
-    row.cause().is_some() && !row.diff().is_empty()
+fn group_of(entry: &Entry) -> GroupKey {
+    let object = entry.id.object().filter(|_| entry.edit.is_some());
+    let namespace = object.and_then(|object| object.namespace.clone());
+    (entry.id.target.clone(), namespace)
 }
 
-impl Group {
-    pub(super) fn all(&self) -> impl Iterator<Item = &Arc<Row>> {
-        let groups = [&self.kept, &self.ended, &self.pending];
-        groups.into_iter().flat_map(BTreeMap::values)
+fn age_of(entry: &Entry) -> Age {
+    (entry.at, entry.id.resource_version, entry.id.clone())
+}
+
+/// Whether its editor may still want to repeat it, or it still explains a difference.
+fn is_kept_longer(entry: &Entry, now: Millis) -> bool {
+    let is_recent = now <= entry.at.saturating_add(KEPT_FOR);
+    let may_be_repeated = entry.cause().is_some() && !entry.diff().is_empty();
+    let is_outstanding = entry.edit.is_some() && entry.is_outstanding();
+    !entry.is_pending() && (is_outstanding || (is_recent && may_be_repeated))
+}
+
+impl Entries {
+    pub(crate) fn new(holder: Holder) -> Self {
+        Self {
+            holder,
+            all: BTreeMap::new(),
+            groups: BTreeMap::new(),
+            by_size: BTreeSet::new(),
+            bytes: 0,
+        }
     }
 
-    pub(super) fn all_mut(&mut self) -> impl Iterator<Item = &mut Arc<Row>> {
-        let groups = [&mut self.kept, &mut self.ended, &mut self.pending];
-        groups.into_iter().flat_map(BTreeMap::values_mut)
+    pub(crate) fn get(&self, id: &EditId) -> Option<&Arc<Entry>> {
+        self.all.get(id)
     }
 
-    pub(super) fn listed(&self) -> impl Iterator<Item = Arc<Row>> {
-        let mut all = Vec::from_iter(self.ended.values().chain(self.pending.values()).cloned());
-        all.sort_by_key(|row| row.key());
-        let listed = all.split_off(all.len().saturating_sub(MAX_ROWS));
-        all.retain(|row| is_kept_longer(row));
-        self.kept.values().cloned().chain(all).chain(listed)
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Entry>> {
+        self.all.values()
     }
 
-    /// Returns the row of the same change. After a restart, the journal and the watch history report it again.
-    pub(super) fn same_as(&self, row: &Row) -> Option<&Arc<Row>> {
-        let key = row.key();
-        let is_same = |other: &&Arc<Row>| {
-            let may_repeat = other.writer != row.writer
-                && (other.is_interrupted()
-                    || [other.writer, row.writer].contains(&EARLIER_PROCESS));
-            may_repeat
-                && other.report.resource_version == row.report.resource_version
-                && other.report.subject == row.report.subject
+    /// Returns the entries of an object, oldest first.
+    pub(crate) fn of_object<'a>(
+        &'a self,
+        target: &'a TargetKey,
+        object: &'a ResourceId,
+    ) -> impl Iterator<Item = &'a Arc<Entry>> {
+        let from_first = self.all.range(EditId::first_of(target, object)..);
+        let is_its = move |id: &EditId| id.target == *target && id.object() == Some(object);
+        from_first.map_while(move |(id, entry)| is_its(id).then_some(entry))
+    }
+
+    /// Returns the entries that a view shows of each target, oldest first.
+    pub(crate) fn listed(&self) -> BTreeMap<TargetKey, Vec<Arc<Entry>>> {
+        let mut listed = BTreeMap::<_, Vec<&Age>>::new();
+        for ((target, _), group) in &self.groups {
+            let mut earlier = Vec::from_iter(group.ended.union(&group.pending));
+            let recent = earlier.split_off(earlier.len().saturating_sub(MAX_RECENT));
+            earlier.retain(|(at, _, id)| is_kept_longer(&self.all[id], *at));
+            let ages = listed.entry(target.clone()).or_default();
+            ages.extend(group.older.iter().chain(earlier).chain(recent));
+        }
+        let entries = |mut ages: Vec<&Age>| {
+            ages.sort();
+            Vec::from_iter(ages.iter().map(|(.., id)| Arc::clone(&self.all[id])))
         };
-        let with_key = self.pending.get(&key).or(self.ended.get(&key));
-        with_key
-            .or(self.kept.get(&key))
-            .or_else(|| self.all().find(is_same))
+        let listed = listed.into_iter();
+        listed.map(|(key, ages)| (key, entries(ages))).collect()
     }
 
-    pub(super) fn insert(&mut self, row: Row) {
-        let (key, now) = (row.key(), row.report.at);
-        if Some(key) <= self.evicted {
+    /// Adds or replaces an entry, and drops what no longer fits.
+    pub(crate) fn insert(&mut self, entry: Arc<Entry>) {
+        self.remove(&entry.id);
+        let (key, age, bytes) = (group_of(&entry), age_of(&entry), self.bytes_of(&entry));
+        let is_pending = entry.is_pending();
+        self.all.insert(entry.id.clone(), entry);
+        self.edit_group(&key, |group| {
+            group.bytes += bytes;
+            match is_pending {
+                true => group.pending.insert(age),
+                false => group.ended.insert(age),
+            };
+        });
+
+        self.keep_counts(&key);
+        self.keep_budget();
+    }
+
+    pub(crate) fn remove(&mut self, id: &EditId) {
+        let Some(entry) = self.all.remove(id) else {
             return;
-        }
-        self.bytes += row.bytes();
-        let rows = match row.report.state {
-            ChangeState::Pending => &mut self.pending,
-            _ => &mut self.ended,
         };
-        rows.insert(key, Arc::new(row));
-        if rows.len() > MAX_ROWS
-            && let Some((oldest, row)) = rows.pop_first()
-        {
-            match is_kept_longer(&row) {
-                true => drop(self.kept.insert(oldest, row)),
-                false => self.bytes -= row.bytes(),
+        let (age, bytes) = (age_of(&entry), self.bytes_of(&entry));
+        self.edit_group(&group_of(&entry), |group| {
+            group.bytes -= bytes;
+            for ages in [&mut group.pending, &mut group.ended, &mut group.older] {
+                ages.remove(&age);
             }
-        }
+        });
+    }
 
-        while let Some((&oldest, row)) = self.kept.first_key_value()
-            && (self.kept.len() > MAX_KEPT || row.report.at.saturating_add(KEPT_FOR) < now)
-        {
-            self.remove(oldest);
+    pub(crate) fn retain(&mut self, keeps: impl Fn(&Entry) -> bool) {
+        let dropped = self.all.values().filter(|entry| !keeps(entry));
+        for id in Vec::from_iter(dropped.map(|entry| entry.id.clone())) {
+            self.remove(&id);
         }
     }
 
-    /// Returns the changes of these objects that were not written for lack of a place. Those before a deletion belong
-    /// to an earlier object of that name.
-    pub(super) fn unplaced(&self, objects: &BTreeSet<ResourceId>) -> Vec<Row> {
-        let mut deleted = BTreeSet::new();
-        let mut unplaced = Vec::new();
-        for row in self.ended.values().rev() {
-            match (&row.report.subject, &row.report.state) {
-                (ChangeSubject::Object(id, Operation::Delete), _) => drop(deleted.insert(id)),
-                (ChangeSubject::Object(id, _), ChangeState::NotWritten { cause, .. })
-                    if objects.contains(id)
-                        && !deleted.contains(id)
-                        && is_unplaced(&cause.reason) =>
-                {
-                    unplaced.push(Row::clone(row));
-                }
-                _ => {}
+    fn bytes_of(&self, entry: &Entry) -> usize {
+        match self.holder {
+            Holder::Ledger if entry.is_pending() => 0,
+            Holder::Ledger => size_of::<Entry>() + entry.bytes(),
+            // The view has two bodies, and that of an edit has a copy.
+            Holder::ChangeLog => {
+                (ENTRY_BYTES + 3 * entry.bytes()) * (1 + usize::from(entry.edit.is_some()))
             }
         }
-        unplaced
     }
 
-    pub(super) fn evict_oldest(&mut self) {
-        let firsts = [&self.pending, &self.ended, &self.kept]
+    fn keep_counts(&mut self, key: &GroupKey) {
+        let Some(group) = self.groups.get_mut(key) else {
+            return;
+        };
+        let now = group.ended.last().max(group.pending.last());
+        let now = now.map_or(0, |(at, ..)| *at);
+        let has_pending_limit = self.holder == Holder::ChangeLog;
+        let full = [
+            (&mut group.pending, has_pending_limit),
+            (&mut group.ended, true),
+        ];
+        for (ages, _) in full
             .into_iter()
-            .filter_map(|rows| rows.keys().next());
-        if let Some(&oldest) = firsts.min() {
-            self.evicted = Some(oldest);
-            self.remove(oldest);
+            .filter(|it| it.1 && it.0.len() > MAX_RECENT)
+        {
+            group.older.extend(ages.pop_first());
+        }
+
+        let (kept, mut dropped): (Vec<_>, Vec<_>) = (group.older.iter())
+            .map(|(.., id)| id)
+            .partition(|id| is_kept_longer(&self.all[*id], now));
+        dropped.extend(&kept[..kept.len().saturating_sub(MAX_OLDER)]);
+        for id in Vec::from_iter(dropped.into_iter().cloned()) {
+            self.remove(&id);
         }
     }
 
-    pub(super) fn remove(&mut self, key: RowKey) {
-        if let Some(row) = self
-            .pending
-            .remove(&key)
-            .or_else(|| self.ended.remove(&key))
-            .or_else(|| self.kept.remove(&key))
+    /// Evicts from the largest group, so that each keeps at least an equal share.
+    fn keep_budget(&mut self) {
+        while self.bytes > MAX_BYTES
+            && let Some((_, largest)) = self.by_size.last()
         {
-            self.bytes -= row.bytes();
+            let group = &self.groups[largest];
+            let pending = group.pending.first();
+            let pending = pending.filter(|_| self.holder == Holder::ChangeLog);
+            let firsts = [pending, group.ended.first(), group.older.first()];
+            let Some((.., oldest)) = firsts.into_iter().flatten().min().cloned() else {
+                return;
+            };
+            self.remove(&oldest);
+        }
+    }
+
+    fn edit_group(&mut self, key: &GroupKey, edit: impl FnOnce(&mut Group)) {
+        let group = self.groups.entry(key.clone()).or_default();
+        let before = group.bytes;
+        edit(group);
+        self.bytes = self.bytes - before + group.bytes;
+        self.by_size.remove(&(before, key.clone()));
+        match group.pending.is_empty() && group.ended.is_empty() && group.older.is_empty() {
+            true => drop(self.groups.remove(key)),
+            false => drop(self.by_size.insert((group.bytes, key.clone()))),
         }
     }
 }

@@ -1,62 +1,169 @@
-//! One change in its latest state.
+//! One write of an object with its fields, or one snapshot.
 
+use std::cmp::Ordering;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
-use model::{Author, CommitId, FieldPath, Operation, ResourceId, ServedType, TargetKey};
+use model::{
+    ApplierOwner, Author, Collection, FieldName, Millis, Operation, RefusalCode, RepoPath,
+    ResourceId, ServedType, TargetKey, Uid,
+};
 use serde::{Deserialize, Serialize};
 
-use super::ProposedCommit;
-use crate::{
-    Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, EditedValue, Standing, Unwritten,
-};
+use super::{Commit, FieldEdit, InGit, Live, ProposalState, Tracking};
+use crate::{Cause, Unwritten};
 
-/// The reason of a change whose branch writer has stopped before it was pushed.
-pub const WRITER_STOPPED: &str = "WriterStopped";
-/// In place of a writer. The ids of its edits are their resourceVersions.
-pub const EARLIER_PROCESS: u64 = 0;
-
-/// A row and its view, without the texts of unbounded length. The view is most of it.
-const ROW_BYTES: usize = 8 << 10;
-
-/// The writer and the id of its report, which sort rows by age.
-pub type RowKey = (u64, u64);
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Row {
-    pub(super) writer: u64,
-    pub report: ChangeReport,
-    /// Set on a branch with pull requests. It has a meaning once there is a commit.
-    pub proposal: Option<ProposedCommit>,
-    /// What its applier has made of its commit, or of a later one.
-    pub(super) rollout: Option<Rollout>,
-    /// A writer, and the position among its tips of one that has the commit.
-    pub(super) tip: Option<(u64, u64)>,
-    /// What `spec.keepLive` knows about its fields in the cluster.
-    pub liveness: Option<Liveness>,
-    /// The fields that have lost their edited values. The empty path is a created or deleted object.
-    pub(super) standings: Vec<(FieldPath, Standing)>,
+/// Identifies a change in every process. The changes of one object sort by their age.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct EditId {
+    pub target: TargetKey,
+    pub subject: ChangeSubject,
+    /// If the API server's is no number, the time of its arrival.
+    pub resource_version: u64,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Rollout {
-    Failed,
-    Done,
+/// What was changed.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ChangeSubject {
+    Object(ResourceId, Operation),
+    Snapshot(Collection),
 }
 
-/// Whether an edit is still in the live object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Liveness {
-    /// No applier reverts it before this wall time, unless Git changes its fields.
-    KeptUntil(model::Millis),
-    /// A field has lost its edited value.
-    Reverted,
-    /// Its HelmRelease, which names no commit, has had a run with it.
-    Released(Rollout),
+/// A change, and the result of each of its fields. Its serialized form is a stored format.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Entry {
+    pub id: EditId,
+    pub served: Arc<ServedType>,
+    /// As the API server gives it.
+    pub resource_version: String,
+    pub author: Author,
+    /// The applier that the object's labels or annotations name.
+    pub applier: Option<ApplierOwner>,
+    /// When it was first accepted, in wall time.
+    pub at: Millis,
+    /// At least one. A change of the whole object has one with the empty path.
+    pub fields: Vec<FieldEdit>,
+    /// For such a change, the first fields in which its plan has found a difference.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differing: Vec<FieldName>,
+    /// Where an edit of chart output is written.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values_file: Option<RepoPath>,
+    /// Set for a change of one object under `capture: Edits`.
+    pub edit: Option<EditReport>,
+    /// The resourceVersion of the last write that its fields were compared with.
+    pub last_write: u64,
+    /// Grows with each published state, so that the later of two stored ones is known.
+    pub revision: u32,
+    /// No applier reverts it before this wall time, unless Git changes its fields. Only the change log knows that.
+    #[serde(skip)]
+    pub kept_until: Option<Millis>,
 }
 
-impl Row {
-    /// Describes a lost edit that has no row, as after a restart.
+/// What is reported to an editor beyond the results of her fields.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EditReport {
+    pub uid: Option<Uid>,
+    /// Whether the object's namespace has nothing to do with the target.
+    pub is_unrelated: bool,
+    /// The lines that it has changed, with secrets masked. Empty while it is pending.
+    pub diff: String,
+    /// Whether each of its fields has its values, if only masked.
+    pub has_all_fields: bool,
+    /// The objects in its namespace that its Helm value changes too.
+    pub side_effects: Vec<String>,
+}
+
+impl std::fmt::Debug for EditReport {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("EditReport")
+    }
+}
+
+/// How much an entry knows about its way through Git. A later report of it never knows less.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stage {
+    Interrupted,
+    Pending,
+    Decided,
+    Committed,
+}
+
+impl EditId {
+    pub fn new(target: TargetKey, subject: ChangeSubject, version: &str, at: Millis) -> Self {
+        Self {
+            target,
+            subject,
+            resource_version: version.parse().unwrap_or(at),
+        }
+    }
+
+    /// Returns an id that sorts before all of an object's.
+    pub(super) fn first_of(target: &TargetKey, object: &ResourceId) -> Self {
+        Self {
+            target: target.clone(),
+            subject: ChangeSubject::Object(object.clone(), Operation::Create),
+            resource_version: 0,
+        }
+    }
+
+    pub fn object(&self) -> Option<&ResourceId> {
+        match &self.subject {
+            ChangeSubject::Object(id, _) => Some(id),
+            ChangeSubject::Snapshot(_) => None,
+        }
+    }
+
+    pub fn operation(&self) -> Option<Operation> {
+        match &self.subject {
+            ChangeSubject::Object(_, operation) => Some(*operation),
+            ChangeSubject::Snapshot(_) => None,
+        }
+    }
+}
+
+impl Ord for EditId {
+    fn cmp(&self, other: &Self) -> Ordering {
+        let key = |id| -> (&TargetKey, Option<&ResourceId>, u64, &ChangeSubject) {
+            let id: &Self = id;
+            (&id.target, id.object(), id.resource_version, &id.subject)
+        };
+        key(self).cmp(&key(other))
+    }
+}
+
+impl PartialOrd for EditId {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Entry {
+    /// How many fields a report names.
+    const NAMED_FIELDS: usize = 10;
+
+    /// Returns a pending change of the whole object, by nobody.
+    pub fn new(id: EditId, served: Arc<ServedType>, at: Millis) -> Self {
+        Self {
+            resource_version: id.resource_version.to_string(),
+            last_write: id.resource_version,
+            id,
+            served,
+            author: Author::Operator,
+            applier: None,
+            at,
+            fields: vec![FieldEdit::new(FieldName::default())],
+            differing: Vec::new(),
+            values_file: None,
+            edit: None,
+            revision: 0,
+            kept_until: None,
+        }
+    }
+
+    /// Describes a lost edit that only its target's status has, such as one of an object that is not watched.
     pub fn of_lost(target: &TargetKey, lost: &Unwritten, served: Arc<ServedType>) -> Option<Self> {
         let operation = match lost.is_deletion {
             true => Operation::Delete,
@@ -65,149 +172,171 @@ impl Row {
         let object = lost.refusal.object.clone()?;
         let mut hasher = DefaultHasher::new();
         (&object, &lost.fields).hash(&mut hasher);
-
-        let report = ChangeReport {
-            id: hasher.finish(),
+        let id = EditId {
             target: target.clone(),
             subject: ChangeSubject::Object(object, operation),
-            served,
+            resource_version: hasher.finish(),
+        };
+
+        let mut entry = Self {
             resource_version: String::new(),
             author: lost.author.clone(),
-            applier: None,
-            values_file: None,
-            fields: lost.fields.clone(),
-            at: lost.since,
-            state: ChangeState::NotWritten {
-                cause: Arc::new(Cause::from(&lost.refusal)),
-                commit: None,
-            },
-            held_by: None,
             edit: Some(EditReport::default()),
+            ..Self::new(id, served, lost.since)
         };
-        Some(Self::of_earlier_process(report, None))
+        if !lost.fields.is_empty() {
+            let names = lost.fields.iter().map(|name| name.as_str().into());
+            entry.fields = names.map(FieldEdit::new).collect();
+        }
+        let cause = Arc::new(Cause::from(&lost.refusal));
+        for field in &mut entry.fields {
+            field.git = InGit::Refused(Arc::clone(&cause));
+            // An edit of an unwatched object counts as lost too, but may still be live.
+            if lost.refusal.code != RefusalCode::NotWatched {
+                field.live = Live::Reverted;
+            }
+        }
+        Some(entry)
     }
 
-    /// Describes a change that no branch writer of this process reports.
-    pub fn of_earlier_process(report: ChangeReport, proposal: Option<ProposedCommit>) -> Self {
-        Self {
-            writer: EARLIER_PROCESS,
-            report,
-            proposal,
-            rollout: None,
-            tip: None,
-            liveness: None,
-            standings: Vec::new(),
-        }
+    /// Returns the names of its first fields; none for the whole object.
+    pub fn names(&self) -> Vec<String> {
+        let own = self.fields.iter().map(|field| &field.name);
+        let names = own.chain(&self.differing).filter(|name| !name.is_empty());
+        let first = names.take(Self::NAMED_FIELDS);
+        first.map(ToString::to_string).collect()
+    }
+
+    /// Returns the commit that has the change, or a part of it.
+    pub fn commit(&self) -> Option<&Commit> {
+        self.fields.iter().find_map(|field| field.git.commit())
+    }
+
+    pub(crate) fn commits_mut(&mut self) -> impl Iterator<Item = &mut Commit> {
+        let fields = self.fields.iter_mut();
+        fields.filter_map(|field| field.git.commit_mut())
+    }
+
+    /// Returns why a field waits or is not written, if possible one that still has its value.
+    pub fn cause(&self) -> Option<&Cause> {
+        let with_cause = self.fields.iter().filter(|it| it.git.cause().is_some());
+        let first = with_cause.min_by_key(|field| field.live != Live::Edited)?;
+        first.git.cause().map(AsRef::as_ref)
+    }
+
+    pub fn is_pending(&self) -> bool {
+        self.stage() == Stage::Pending
     }
 
     /// Returns the lines that an edit has changed.
     pub fn diff(&self) -> &str {
-        self.report.edit.as_ref().map_or("", |edit| &edit.diff)
-    }
-
-    pub fn values(&self) -> &[EditedValue] {
-        self.report.edit.as_ref().map_or(&[], |edit| &edit.values)
-    }
-
-    /// Returns why it waits or is not written.
-    pub fn cause(&self) -> Option<&Cause> {
-        match &self.report.state {
-            ChangeState::Pending => self.report.held_by.as_deref(),
-            ChangeState::NotWritten { cause, .. } => Some(cause),
-            ChangeState::Pushed(_) | ChangeState::Unchanged | ChangeState::Ignored => None,
-        }
-    }
-
-    /// The same, for a reader with rights in the object's namespace only.
-    pub fn cause_for_editor(&self) -> Option<Cause> {
-        let waits = self.report.state == ChangeState::Pending;
-        let cause = self.cause()?.of_edit(&self.report.fields, waits);
-        Some(cause.naming(self.report.applier.as_ref()))
+        self.edit.as_ref().map_or("", |edit| &edit.diff)
     }
 
     /// Returns the other objects that its commit changes.
     pub fn side_effects(&self) -> &[String] {
-        match (&self.report.edit, self.commit()) {
+        match (&self.edit, self.commit()) {
             (Some(edit), Some(_)) => &edit.side_effects,
             _ => &[],
         }
     }
 
-    /// Returns the commit that has the change, or a part of it.
-    pub fn commit(&self) -> Option<&CommitId> {
-        match &self.report.state {
-            ChangeState::Pushed(commit) => Some(commit),
-            ChangeState::NotWritten { commit, .. } => commit.as_ref(),
-            ChangeState::Pending | ChangeState::Unchanged | ChangeState::Ignored => None,
-        }
+    /// Returns whether it waits for its push or a review, or the cluster has a value of it that Git refuses. Such an
+    /// entry does not expire.
+    pub(super) fn is_outstanding(&self) -> bool {
+        self.fields.iter().any(|field| match &field.git {
+            InGit::Pending(_) => true,
+            InGit::Refused(_) => field.git.is_refused() && field.live == Live::Edited,
+            git => git.commit().and_then(Commit::proposal_state) == Some(ProposalState::Proposed),
+        })
     }
 
-    /// Identifies the row within the log.
-    pub fn key(&self) -> RowKey {
-        (self.writer, self.report.id)
-    }
-
-    pub(super) fn object(&self) -> Option<&ResourceId> {
-        match &self.report.subject {
-            ChangeSubject::Object(id, _) => Some(id),
-            ChangeSubject::Snapshot(_) => None,
+    pub(crate) fn stage(&self) -> Stage {
+        let has = |matches: fn(&InGit) -> bool| self.fields.iter().any(|it| matches(&it.git));
+        if self.commit().is_some() {
+            Stage::Committed
+        } else if has(InGit::is_pending) {
+            Stage::Pending
+        } else if has(InGit::is_interrupted) {
+            Stage::Interrupted
+        } else {
+            Stage::Decided
         }
     }
 
     /// Returns it as it is left when its branch writer stops.
-    pub(super) fn interrupted(mut self) -> Self {
-        let cause = Cause {
-            reason: WRITER_STOPPED.to_owned(),
-            message: "the branch writer stopped before it confirmed a push of this change".to_owned(),
-            remedy: "check the GitBranch; once it is ready, the change is written from the journal or by a resync".to_owned(),
-            ..Cause::default()
-        };
-        self.report.held_by = None;
-        self.report.state = ChangeState::NotWritten {
-            cause: Arc::new(cause),
-            commit: None,
-        };
+    pub(crate) fn interrupted(mut self) -> Self {
+        let cause = Arc::new(Cause::writer_stopped());
+        for field in self.fields.iter_mut().filter(|it| it.git.is_pending()) {
+            field.git = InGit::Refused(Arc::clone(&cause));
+        }
         self
     }
 
-    pub(super) fn is_interrupted(&self) -> bool {
-        self.cause().is_some_and(|it| it.reason == WRITER_STOPPED)
-    }
-
-    pub(super) fn is_listed(&self) -> bool {
-        match self.report.subject {
-            ChangeSubject::Object(..) => self.report.state != ChangeState::Ignored,
-            ChangeSubject::Snapshot(_) => self.commit().is_some(),
+    /// Adds what only another state of the same change knows. The results in Git stay its own.
+    pub(crate) fn completed_by(mut self, other: &Self) -> Self {
+        let is_unplanned = self.stage() <= Stage::Pending;
+        let knows_later_writes = other.last_write > self.last_write;
+        let mut others = Vec::from_iter(&other.fields);
+        for field in &mut self.fields {
+            let Some(position) = others.iter().position(|it| it.is_same_as(field)) else {
+                continue;
+            };
+            let same = others.remove(position);
+            if knows_later_writes {
+                field.live = same.live;
+            }
+            if field.tracking == Tracking::Superseded && field.live == Live::Edited {
+                field.live = Live::Replaced;
+            }
+            // A process that does not know its appliers yet may show less than the last one did.
+            if is_unplanned && same.has_values && field.shows_less_than(same) {
+                *field = FieldEdit {
+                    git: field.git.clone(),
+                    live: field.live,
+                    ..same.clone()
+                };
+            }
+            if let Some((own, other)) = field.git.commit_mut().zip(same.git.commit()) {
+                own.rollout = own.rollout.or(other.rollout.filter(|_| other.id == own.id));
+            }
         }
+
+        if let Some(edit) = other.edit.as_ref().filter(|_| is_unplanned) {
+            let own = self.edit.get_or_insert_with(|| edit.clone());
+            own.has_all_fields |= edit.has_all_fields;
+        }
+        if !matches!(self.author, Author::Actor(_)) && matches!(other.author, Author::Actor(_)) {
+            self.author = other.author.clone();
+        }
+        self.at = self.at.min(other.at);
+        self.last_write = self.last_write.max(other.last_write);
+        self.revision = self.revision.max(other.revision);
+        self
     }
 
+    /// Returns about how much memory its texts and values take.
     pub(super) fn bytes(&self) -> usize {
-        let fields = self.report.fields.iter();
-        let mut text: usize = fields.map(|it| size_of::<String>() + it.len()).sum();
-        text += self.diff().len();
-        let values = self.values().iter();
-        text += values
-            .map(|it| it.old.bytes() + it.new.bytes())
-            .sum::<usize>();
-        text += self
-            .report
-            .values_file
-            .as_ref()
-            .map_or(0, |it| it.as_str().len());
-        if let ChangeState::NotWritten { cause, .. } = &self.report.state {
-            text += cause.message.len() + cause.remedy.len();
-        }
-        if let Author::Actor(identity) = &self.report.author {
-            text += identity.username.len();
-            text += identity
-                .groups
-                .names()
-                .iter()
-                .map(String::len)
-                .sum::<usize>();
-        }
-        text += self.side_effects().iter().map(String::len).sum::<usize>();
-        // The view has two bodies, and that of an edit has a copy.
-        (ROW_BYTES + 3 * text) * (1 + usize::from(self.report.edit.is_some()))
+        let fields = self.fields.iter().map(FieldEdit::bytes);
+        let names = self.differing.iter().map(|name| name.as_str().len());
+        let effects = self.side_effects().iter().map(String::len);
+        let author = match &self.author {
+            Author::Actor(identity) => {
+                let groups = identity.groups.names().iter().map(String::len);
+                identity.username.len() + groups.sum::<usize>()
+            }
+            Author::Operator | Author::Unresolved => 0,
+        };
+        let file = self.values_file.as_ref().map_or(0, |it| it.as_str().len());
+        fields.chain(names).chain(effects).sum::<usize>() + self.diff().len() + author + file
+    }
+}
+
+impl FieldEdit {
+    fn shows_less_than(&self, other: &Self) -> bool {
+        let pairs = [(&self.old, &other.old), (&self.new, &other.new)];
+        let lacks_value =
+            |(own, other): &(&super::Held, &super::Held)| own.is_masked() && !other.is_masked();
+        !self.has_values || pairs.iter().any(lacks_value)
     }
 }

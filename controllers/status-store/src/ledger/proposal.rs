@@ -52,6 +52,11 @@ impl ProposedCommit {
         }
     }
 
+    /// Returns whether a pull request of this branch can still merge it.
+    pub(super) fn is_open_on(&self, branch: &GitBranchKey) -> bool {
+        self.branch.as_deref() == Some(branch)
+    }
+
     /// Returns the state of `commit` after an event of some branch.
     #[must_use]
     pub fn after(

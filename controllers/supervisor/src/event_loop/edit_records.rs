@@ -57,14 +57,19 @@ async fn keep(
 ) -> Option<()> {
     let (loaded, mut store) = spawn_blocking(move || (store.load(), store)).await.ok()?;
     match loaded {
-        Ok(records) => log.restore_edits(&records),
+        Ok(records) => drop(log.restore_edits(&records)),
         Err(error) => tracing::warn!(%error, "the edits from before this start are not listed"),
     }
 
     let (mut changes, mut saved) = (log.reader(), Some(Vec::new()));
     loop {
         let is_last = stop.is_cancelled();
-        let records = log.encode_edits(clock.now().wall);
+        let records = Vec::from_iter(
+            log.encode_edits(clock.now().wall)
+                .records
+                .iter()
+                .map(|it| it.to_vec()),
+        );
         if saved.as_ref() != Some(&records) {
             let save = move || (store.save(&records).map(|()| records), store);
             let result;

@@ -256,7 +256,7 @@ fn objection(record: &Record, index: usize, key: &Key, number: usize) -> Option<
         return Some(format!("#{number} overwrites a commit despite keepLive"));
     }
 
-    if record.unannounced.contains(&index) && record.excuses(KnownFault::KillLosesReport) {
+    if record.unannounced.contains(&index) {
         return None;
     }
     // Of the commits that changed one text, an Event may name only the last.

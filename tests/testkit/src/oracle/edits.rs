@@ -92,16 +92,14 @@ fn may_yield(record: &Record, action: &Action) -> bool {
     record.keeps_live || action.timing != Timing::Fresh
 }
 
-/// Returns whether an edit may have yielded in a cycle whose process was killed before it reported anything.
+/// Returns whether an edit may have yielded in a cycle whose reports were lost with its process and its journal.
 fn has_yielded_unannounced(record: &Record, number: usize, key: &Key) -> bool {
     let action = &record.actions[number];
     let Some(receipt) = action.receipt.filter(|_| may_yield(record, action)) else {
         return false;
     };
     (action.tip + 1..=receipt.tip).any(|commit| {
-        record.excuses(KnownFault::KillLosesReport)
-            && record.unannounced.contains(&commit)
-            && may_conflict(record, number, key, commit)
+        record.unannounced.contains(&commit) && may_conflict(record, number, key, commit)
     })
 }
 

@@ -5,19 +5,15 @@ use super::record::Record;
 /// `tests/expected-failures.txt` describes each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KnownFault {
-    KillLosesReport,
     PipelineUndoesDeletion,
     UpgradeRefusesEdit,
-    ChartNoteNamesAgreeingField,
     ChartIsComparedOnlyOnceApplied,
 }
 
 impl KnownFault {
-    pub const ALL: [Self; 5] = [
-        Self::KillLosesReport,
+    pub const ALL: [Self; 3] = [
         Self::PipelineUndoesDeletion,
         Self::UpgradeRefusesEdit,
-        Self::ChartNoteNamesAgreeingField,
         Self::ChartIsComparedOnlyOnceApplied,
     ];
 }

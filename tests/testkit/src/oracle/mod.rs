@@ -2,7 +2,8 @@
 //!
 //! Each rule is a pure function of a [`record`], and returns what breaks it. `commits` has the rules about what the
 //! operator wrote, `edits` those about what became of each edit, and `conflict` compares an edit with the commits of
-//! others. `status` compares the status with the cluster, and `known_faults` names what the rules excuse.
+//! others. `status` compares the status with the cluster, `results` counts the result of each field, and
+//! `known_faults` names what the rules excuse.
 //! Self-heal and faults excuse nothing: an edit that the applier reverted must still reach Git or be reported.
 
 pub mod record;
@@ -11,6 +12,7 @@ mod commits;
 mod conflict;
 mod edits;
 mod known_faults;
+mod results;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -18,6 +20,7 @@ mod tests;
 pub use commits::{authors, hidden, quiet, tidy, traced, yielding};
 pub use edits::{Outcome, accounted, calm, outcome, tally};
 pub use known_faults::{KnownFault, known_faults};
+pub use results::{FieldResult, counted};
 pub use status::{Listed, Rest, compared, restarted};
 
 /// Checks the rules that hold for every run and every kind of folder.

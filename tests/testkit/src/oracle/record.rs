@@ -25,7 +25,7 @@ pub struct Record {
     pub held: BTreeMap<String, Timestamp>,
     /// The commits that an Event `CommitOverwritten` names.
     pub overwritten: BTreeSet<usize>,
-    /// Our commits whose Events may have ended with their process.
+    /// Our commits whose process was killed before it could report them, and whose journal was then lost.
     pub unannounced: BTreeSet<usize>,
     /// The actions that were in a push that the host refused.
     pub refused: BTreeSet<usize>,

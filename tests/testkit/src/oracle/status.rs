@@ -19,6 +19,8 @@ pub struct Rest {
     pub listed: Vec<Listed>,
     /// `None` for `Unknown`.
     pub in_sync: Option<bool>,
+    /// `None` if the target keeps no records of edits.
+    pub results: Option<Vec<super::FieldResult>>,
 }
 
 /// A difference that the status names.
@@ -66,13 +68,20 @@ pub fn compared(record: &Record, rest: &Rest) -> Vec<String> {
         .collect()
 }
 
-/// Part of rule 8: a restart changes neither the condition nor which objects are reported.
-pub fn restarted(before: &Rest, after: &Rest) -> Option<String> {
+/// Part of rules 8 and 9: a restart changes neither the condition, nor which objects are reported, nor any result.
+pub fn restarted(before: &Rest, after: &Rest) -> Vec<String> {
     let [old, new] = [before, after].map(|rest| {
         let objects = rest.listed.iter().map(|listed| &listed.object);
         (rest.in_sync, BTreeSet::from_iter(objects))
     });
-    (old != new).then(|| format!("rule 8: a restart changes the status from {old:?} to {new:?}"))
+    let of_status = (old != new)
+        .then(|| format!("rule 8: a restart changes the status from {old:?} to {new:?}"));
+
+    let [old, new] = [before, after].map(|rest| BTreeSet::from_iter(rest.results.iter().flatten()));
+    let changed = Vec::from_iter(old.symmetric_difference(&new));
+    let of_results =
+        (!changed.is_empty()).then(|| format!("rule 9: a restart changes {changed:?}"));
+    of_status.into_iter().chain(of_results).collect()
 }
 
 /// Of an object that one side lacks, only its existence differs.
@@ -131,11 +140,7 @@ fn is_true(record: &Record, rest: &Rest, listed: &Listed) -> bool {
         open.iter()
             .any(|key| key.field == EXISTS || is_about(field, key))
     };
-    let may_name_more = record.charted.contains(&listed.object)
-        && record.excuses(KnownFault::ChartNoteNamesAgreeingField);
-    !open.is_empty()
-        && (listed.fields.iter().all(differs)
-            || (may_name_more && listed.fields.iter().any(differs)))
+    !open.is_empty() && listed.fields.iter().all(differs)
 }
 
 /// A name may be masked with as many asterisks, and that of a list item ends with `.name` or `.value`.

@@ -304,6 +304,7 @@ fn the_status_names_each_differing_field_of_a_person_and_no_other() {
             applied: record.tip(),
             in_sync: Some(listed.is_empty()),
             listed,
+            results: None,
         };
         rest.live.insert(key.clone(), live_x.to_owned());
         assert_eq!(

@@ -252,11 +252,6 @@ impl Jobs {
                 );
                 self.warn(target, "HoldExpired", message);
             }
-            Notice::Reverted => tell_editor(
-                "EditReverted",
-                "an edit is no longer live: Flux or Argo CD has reverted or replaced it; \
-                 kubectl reverser status shows whether it is still on its way to Git",
-            ),
             Notice::RunFailed => tell_editor(
                 "EditUnprotected",
                 "Flux or Argo CD failed to write the object together with an edit, so the edit is no longer kept live; \

@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use applier_api::client::Api;
 use model::{ApplierOwner, RefusalCode, TargetKey};
-use status_store::change_log::{ChangeLog, Liveness, News, Row, RowKey, WRITER_STOPPED};
-use status_store::{ChangeState, ChangeSubject};
+use status_store::change_log::{ChangeLog, Liveness, News};
+use status_store::ledger::{ChangeSubject, EditId, Entry, InGit};
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::jobs::Jobs;
-use super::protections::{Change, Effect, FetchOrder, Job, Listing, Outcome, Snapshot};
+use super::protections::{Change, Effect, FetchOrder, Job, Outcome, Snapshot};
 use super::{KeepLive, State, Store};
 use crate::Host;
 
@@ -40,7 +40,7 @@ pub struct Keeper {
     /// The appliers with a running fetch, each with the order that follows it.
     fetches: BTreeMap<FetchKey, Option<FetchOrder>>,
     /// What was last written to the change log.
-    liveness: BTreeMap<(TargetKey, RowKey), Option<Liveness>>,
+    liveness: BTreeMap<EditId, Liveness>,
     /// What the store is known to have. A new one counts as empty, so that an idle operator writes none.
     saved: Option<Snapshot>,
     /// `None` while a write runs.
@@ -141,15 +141,8 @@ impl Keeper {
         let now = self.handle.now();
         for news in news {
             match news {
-                News::Change(row) => {
-                    if let Some(change) = change_of(&row) {
-                        self.handle.state().protections.note_change(
-                            now,
-                            &row.report.target,
-                            change,
-                        );
-                    }
-                }
+                News::Change(entry) => self.take_change(&entry, outcome_of(&entry)),
+                News::Ignored(entry) => self.take_change(&entry, Outcome::Ignored),
                 News::Proposal(branch, event) => self
                     .handle
                     .state()
@@ -164,13 +157,19 @@ impl Keeper {
         }
     }
 
+    fn take_change(&self, entry: &Entry, outcome: Outcome) {
+        if let Some(change) = change_of(entry, outcome) {
+            let (now, target) = (self.handle.now(), &entry.id.target);
+            let mut state = self.handle.state();
+            state.protections.note_change(now, target, change);
+        }
+    }
+
     async fn advance(&mut self) {
         let effects = self.handle.state().protections.advance(self.handle.now());
         for (target, effect) in effects {
             match effect {
                 Effect::Fetch(order) => self.order_fetch(target, order),
-                // At once, because its liveness follows.
-                Effect::List(row) => self.log.restore(*row),
                 Effect::Job(job) => self.spawn(target, job),
             }
         }
@@ -278,17 +277,13 @@ impl Keeper {
     fn publish_liveness(&mut self) {
         let current = self.handle.state().protections.liveness(self.handle.now());
         let earlier = std::mem::replace(&mut self.liveness, current);
-        for ((target, row), liveness) in &self.liveness {
-            if earlier.get(&(target.clone(), *row)).copied().flatten() != *liveness {
-                self.log.set_liveness(target, *row, *liveness);
+        for (id, liveness) in &self.liveness {
+            if earlier.get(id) != Some(liveness) {
+                self.log.set_liveness(id, Some(*liveness));
             }
         }
-        // An edit that is followed no longer stays reverted.
-        for (key, liveness) in earlier {
-            if matches!(liveness, Some(Liveness::KeptUntil(_))) && !self.liveness.contains_key(&key)
-            {
-                self.log.set_liveness(&key.0, key.1, None);
-            }
+        for id in earlier.keys().filter(|id| !self.liveness.contains_key(id)) {
+            self.log.set_liveness(id, None);
         }
     }
 
@@ -313,44 +308,39 @@ impl Keeper {
     }
 }
 
-fn change_of(row: &Row) -> Option<Change> {
-    let report = &row.report;
-    let ChangeSubject::Object(object, operation) = &report.subject else {
+fn outcome_of(entry: &Entry) -> Outcome {
+    match entry.whereabouts().git {
+        InGit::Pending(_) => Outcome::Pending,
+        git if git.is_interrupted() => Outcome::Interrupted,
+        // It may have reverted an edit, as any write of an applier.
+        InGit::Refused(cause) if cause.is(RefusalCode::WrittenAsApplier) => Outcome::Ignored,
+        InGit::Refused(_) => Outcome::Refused,
+        InGit::Unchanged => Outcome::Unchanged,
+        InGit::Committed(commit) | InGit::PartlyCommitted(commit, _) => Outcome::Committed {
+            commit: commit.id,
+            values_file: entry.values_file.clone(),
+            proposal: commit.proposal,
+        },
+    }
+}
+
+fn change_of(entry: &Entry, outcome: Outcome) -> Option<Change> {
+    let ChangeSubject::Object(object, operation) = &entry.id.subject else {
         return None;
     };
-    let outcome = match (&report.state, row.commit()) {
-        (ChangeState::Pending, _) => Outcome::Pending,
-        (ChangeState::Ignored, _) => Outcome::Ignored,
-        (ChangeState::NotWritten { cause, .. }, _) if cause.reason == WRITER_STOPPED => {
-            Outcome::Interrupted
-        }
-        // It may have reverted an edit, as any write of an applier.
-        (ChangeState::NotWritten { cause, .. }, _)
-            if cause.reason == RefusalCode::WrittenAsApplier.as_str() =>
-        {
-            Outcome::Ignored
-        }
-        (ChangeState::Unchanged, _) => Outcome::Unchanged,
-        (_, None) => Outcome::Refused,
-        (_, Some(commit)) => Outcome::Committed {
-            commit: commit.clone(),
-            values_file: report.values_file.clone(),
-            proposal: row.proposal.clone(),
-        },
-    };
+    let has_commit = entry.commit().is_some();
+    let refused = entry
+        .fields
+        .iter()
+        .filter(|it| has_commit && it.git.is_refused());
     Some(Change {
         object: object.clone(),
-        served: Arc::clone(&report.served),
-        uid: report.edit.as_ref().and_then(|edit| edit.uid.clone()),
-        applier: report.applier.clone(),
-        version: report.resource_version.parse().unwrap_or(u64::MAX),
-        row: row.key(),
-        listing: Listing {
-            operation: *operation,
-            author: report.author.clone(),
-            fields: report.fields.clone(),
-            at: report.at,
-        },
+        served: Arc::clone(&entry.served),
+        uid: entry.edit.as_ref().and_then(|edit| edit.uid.clone()),
+        applier: entry.applier.clone(),
+        version: entry.id.resource_version,
+        operation: *operation,
         outcome,
+        refused: refused.filter_map(|field| field.path().cloned()).collect(),
     })
 }

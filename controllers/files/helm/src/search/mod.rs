@@ -152,5 +152,5 @@ pub enum Verdict {
     Written,
     InGit,
     /// The refusal has no location yet.
-    Refused(Refusal),
+    Refused(Box<Refusal>),
 }

@@ -79,7 +79,7 @@ impl Reason {
         FieldOutcome {
             id: id.clone(),
             field: field.clone(),
-            verdict: Verdict::Refused(refusal),
+            verdict: Verdict::Refused(Box::new(refusal)),
         }
     }
 

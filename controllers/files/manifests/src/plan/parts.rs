@@ -49,15 +49,10 @@ impl RefusedParts {
                 && !edit.is_sensitive()
                 && !self.0.contains_key(&one.id)
             {
-                let refused = try_parts(edit, folder, trial)?.map(|(fields, refusals)| Refused {
-                    names: outcome
-                        .differences
-                        .fields
-                        .get(&one.id)
-                        .cloned()
-                        .unwrap_or_default(),
-                    fields,
-                    refusals,
+                let names = outcome.differences.fields.get(&one.id);
+                let refused = try_parts(edit, folder, trial)?.map(|refused| Refused {
+                    names: names.cloned().unwrap_or_default(),
+                    ..refused
                 });
                 has_found |= refused.is_some();
                 self.0.insert(one.id.clone(), refused);
@@ -109,7 +104,7 @@ fn try_parts(
     edit: &Edit,
     folder: &mut RenderedFolder<'_>,
     trial: &mut Trial<'_>,
-) -> Result<Option<(Vec<FieldPath>, Vec<Refusal>)>, ReadError> {
+) -> Result<Option<Refused>, ReadError> {
     let Some(rendered) = folder.value(edit.id())? else {
         return Ok(None);
     };
@@ -152,7 +147,11 @@ fn try_parts(
         .iter()
         .all(|name| known.contains(name));
     let has_both = !refusals.is_empty() && rest != rendered;
-    Ok((is_valid && has_both).then_some((refused, refusals)))
+    Ok((is_valid && has_both).then_some(Refused {
+        fields: refused,
+        names: Vec::new(),
+        refusals,
+    }))
 }
 
 /// Groups the changed fields into those that stand and fall together.

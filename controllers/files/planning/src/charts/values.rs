@@ -181,7 +181,7 @@ impl Work<'_> {
             match (verdict, &result) {
                 (Verdict::InGit, _) => self.report.rendered_fields.push((id, field)),
                 (Verdict::Refused(refusal), _) => {
-                    self.refusals.push(self.located(refusal, Some(&field)));
+                    self.refusals.push(self.located(*refusal, Some(&field)));
                 }
                 (Verdict::Written, Err(Stop::Refused(failure))) => {
                     let message = format!(

@@ -2,10 +2,15 @@
 
 mod numbers;
 
-use model::{CommitId, Delivery, FolderPath, Millis};
+use std::sync::Arc;
+
+use model::{CommitId, Delivery, FolderPath, Millis, TargetKey};
 use serde::{Deserialize, Serialize};
 
 pub use numbers::{DeliveryNumber, Numbers};
+
+use crate::results::WindowResults;
+use crate::state::OverwrittenCommit;
 
 /// A commit that is about to be sent, or was.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +24,21 @@ pub struct Sent {
     /// The saves among them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub saves: Vec<crate::save::SentSave>,
+    /// Their results, so that the next process can report a push that has landed. Earlier releases have stored none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub windows: Vec<SentWindow>,
+}
+
+/// One commit window of a push.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SentWindow {
+    pub target: TargetKey,
+    pub numbers: Numbers,
+    /// `None` if it needs none.
+    pub commit: Option<CommitId>,
+    pub results: Arc<WindowResults>,
+    /// The commits of others whose changes it replaces.
+    pub overwritten: Vec<OverwrittenCommit>,
 }
 
 /// Writes that need no further processing.

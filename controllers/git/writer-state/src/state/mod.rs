@@ -15,8 +15,6 @@ mod changes;
 mod comparison;
 mod controller_owned;
 mod deferred;
-mod edit_reports;
-mod edit_values;
 mod eviction;
 mod gaps;
 mod outcome;
@@ -56,6 +54,7 @@ use recovery::Recovery;
 use removals::Removals;
 use serde::{Deserialize, Serialize};
 use shutdown::{Drain, Stopping};
+use status_store::ledger::Ledger;
 use status_store::{BranchView, IntakeState, ProvedBy, PushView};
 use writes::WriteQueue;
 
@@ -69,7 +68,7 @@ pub use prune_limit::{Occasion, PruneLimit};
 pub use retry::RetryClock;
 pub use shutdown::FINAL_PUSH_TIMEOUT;
 pub use targets::{TargetState, Targets};
-pub use unwritten::entries::{field_names, kept_document};
+pub use unwritten::entries::{kept_document, named_fields};
 pub use window::OpenWindow;
 pub use writes::{Draft, DraftKind, OverwrittenCommit, PendingWrite, WriteId, WriteSource};
 
@@ -156,8 +155,9 @@ pub struct BranchState {
     deferred: deferred::DeferredEdits,
     waiting: waiting::WaitingEdits,
     changes: changes::Changes,
-    /// Those that the shell has not taken yet.
-    added_documents: Vec<status_store::AddedDocuments>,
+    ledger: Ledger,
+    /// The appliers' count of progress when the ledger last got it.
+    recorded_progress: u64,
     evictions: eviction::Evictions,
     search: refused::Search,
     held: refused::HeldObjects,
@@ -203,7 +203,8 @@ impl BranchState {
             deferred: deferred::DeferredEdits::default(),
             waiting: waiting::WaitingEdits::default(),
             changes: changes::Changes::default(),
-            added_documents: Vec::new(),
+            ledger: Ledger::default(),
+            recorded_progress: 0,
             evictions: eviction::Evictions::default(),
             search: refused::Search::default(),
             held: refused::HeldObjects::default(),
@@ -226,6 +227,7 @@ impl BranchState {
         self.unpublished.note(&event);
         self.gaps.note(&event);
         self.changes.note(&event);
+        let arrivals = self.arrivals(&event);
         let is_payload = matches!(&event, Event::Received { message, .. } if message.is_payload());
         match event {
             Event::Recovered {
@@ -284,6 +286,7 @@ impl BranchState {
                 .take_occurrences()
                 .map(|it| Effect::Announce(Box::new(it))),
         );
+        self.update_ledger(arrivals);
         self.compare_decided();
         for (_, target) in self.targets.all_mut() {
             target.compare_applied_if_due(now.monotonic);
@@ -299,6 +302,7 @@ impl BranchState {
         self.cycle.pass(now);
         self.advance_marks();
         self.end_if_done(now, &mut effects);
+        self.record_reports();
         effects
     }
 

@@ -14,8 +14,8 @@ use super::BranchState;
 use super::changes::Outcome;
 use super::saves::SaveReplay;
 use crate::cycle::Unanswered;
-use crate::effect::DropReason;
-use crate::journal::{DeliveryNumber, Numbers, RecoveredDelivery, Sent};
+use crate::effect::{DropReason, Occurrence};
+use crate::journal::{DeliveryNumber, Numbers, RecoveredDelivery, Sent, SentWindow};
 use crate::message::{Accepted, BranchMessage, TargetConfig};
 
 /// How long writes wait for a target that does not come back.
@@ -235,6 +235,7 @@ impl BranchState {
         for sent in std::mem::take(&mut self.recovery.sent) {
             if landed.contains(&sent.commit) {
                 published.extend(&sent.numbers);
+                sent.windows.iter().for_each(|it| self.report_landed(it));
                 let settled = self.saves.finish_landed(now, &sent, &mut self.writes);
                 self.settle_saves(settled);
             } else if sent.on == tip {
@@ -258,6 +259,21 @@ impl BranchState {
             };
             self.close_window_if_due(then);
             self.receive(then, message);
+        }
+    }
+
+    /// Reports what the previous process would have, had it got the answer to its push.
+    fn report_landed(&mut self, window: &SentWindow) {
+        self.changes.note_landed(window);
+        let Some(commit) = &window.commit else {
+            return;
+        };
+        for overwritten in &window.overwritten {
+            self.applies.announce(Occurrence::Overwritten {
+                target: window.target.clone(),
+                commit: commit.clone(),
+                overwritten: overwritten.clone(),
+            });
         }
     }
 

@@ -553,6 +553,7 @@ mod tests {
             remedy: "set spec.encryption".to_owned(),
             waits: false,
             yields_to: None,
+            fields: Vec::new(),
         };
         let state = targets.get_mut(&key).unwrap();
         state.advance(&collection, CollectionProgress::Published);

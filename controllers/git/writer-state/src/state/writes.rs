@@ -107,6 +107,9 @@ pub struct PendingWrite {
     /// Commits of others whose changes it replaces.
     #[serde(default)]
     pub overwritten: Vec<OverwrittenCommit>,
+    /// What has become of the fields of its commit window. Only the journal reads that here.
+    #[serde(default)]
+    pub results: Arc<crate::results::WindowResults>,
     /// The accepted changes that went into it; none for a snapshot.
     pub numbers: Numbers,
     /// Bytes charged against the buffer.
@@ -367,11 +370,11 @@ impl BranchState {
             self.unpublished.settle(number);
             // A target that leaves takes its status and views along, so the branch reports what was not written.
             if let Some(report) = self.changes.finish(number, outcome)
-                && super::changes::is_lost(report)
                 && !matches!(outcome, Outcome::Dropped(_))
-                && !self.targets.stays(&report.target)
+                && !self.targets.stays(report.target())
+                && report.is_lost()
             {
-                let target = report.target.clone();
+                let target = report.target().clone();
                 self.count_dropped(&target, DropReason::TargetGone, 1);
             }
         }

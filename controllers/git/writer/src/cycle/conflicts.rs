@@ -8,7 +8,7 @@ use std::sync::Arc;
 use manifests::plan::{UnseenCommit, UnseenCommits};
 use manifests::{DecidedActions, Intent, Policy};
 use model::capture::Exclusions;
-use model::{CommitId, Delay, Edit, Files, Refusal, RefusalCode, ResourceId, Timing};
+use model::{CommitId, Delay, Edit, FieldName, Files, Refusal, RefusalCode, ResourceId, Timing};
 use planning::conflicts::{FieldDecision, RECENT_COMMITS, Step};
 use repository::Attempt;
 use writer_state::applier::SnapshotBase;
@@ -303,6 +303,23 @@ fn open_changes(
     }
     open.retain(|one| target.coordination.is_some() || one.timing.delay == Delay::Recovered);
     open
+}
+
+/// Returns the edited fields that [`leave_out_excluded`] takes out of edits.
+pub(super) fn excluded_fields(
+    intents: &mut [Intent],
+    exclusions: &Exclusions,
+) -> Vec<(ResourceId, FieldName)> {
+    let mut fields = Vec::new();
+    for edit in intents.iter_mut().flat_map(Intent::edits_mut) {
+        let Some(rest) = edit.excluding(exclusions) else {
+            continue;
+        };
+        let [all, left] = [&**edit, &rest].map(|it| it.changed_fields().unwrap_or_default());
+        let excluded = all.iter().filter(|field| !left.contains(field));
+        fields.extend(excluded.map(|field| (edit.id().clone(), field.into())));
+    }
+    fields
 }
 
 /// Applies the first row of the rule, also in a mirror. Returns the objects of which nothing is left.

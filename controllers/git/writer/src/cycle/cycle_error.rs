@@ -103,6 +103,7 @@ pub(super) fn folder_refusal(error: &StoreError, folder: &FolderPath) -> Option<
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     })
 }
 

@@ -1,18 +1,26 @@
 //! Reduces a plan to what the state machine reports about single objects.
 
+use std::cell::LazyCell;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;
 
 use manifests::plan::RetainedReason;
+use manifests::text_check::{TextCheck, all_text};
 use manifests::{Decision, Outcome};
+use model::{Change, Edit};
 use planning::HelmReport;
 use status_store::Cause;
 use writer_state::cycle::Details;
+use writer_state::results::{CheckedField, OfFields};
+use writer_state::state::named_fields;
 
 use crate::state::{Draft, WriteSource};
 
 /// The step record contains the digests, and a short secret could be guessed from one without a key.
 static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
+
+/// How many edited fields of an object pass the text check. The others count as unchecked.
+const MAX_CHECKED_FIELDS: usize = 200;
 
 /// Takes the differences out of a plan.
 pub(super) fn details(draft: &Draft, outcome: &mut Outcome) -> Details {
@@ -24,6 +32,13 @@ pub(super) fn details(draft: &Draft, outcome: &mut Outcome) -> Details {
     let mut details = Details {
         fields: differences.fields,
         omitted: differences.omitted,
+        of_fields: OfFields {
+            refusals: match draft.source() {
+                WriteSource::Live => differences.of_fields,
+                _ => Vec::new(),
+            },
+            excluded: Vec::new(),
+        },
         opaque: differences.opaque,
         autoscaler_conflicts: differences.autoscaler_conflicts.into_values().collect(),
         missing_references: differences.missing_references,
@@ -65,10 +80,6 @@ pub(super) fn details(draft: &Draft, outcome: &mut Outcome) -> Details {
 pub(super) fn add_values(details: &mut Details, reports: &[HelmReport]) {
     for report in reports {
         details.values_files.extend(report.objects.iter().cloned());
-        for (id, field) in &report.rendered_fields {
-            let fields = details.in_values.entry(id.clone()).or_default();
-            fields.push(field.to_string());
-        }
         for effect in &report.side_effects {
             if let Some(id) = &effect.in_namespace_of {
                 let objects = details.side_effects.entry(id.clone()).or_default();
@@ -80,63 +91,65 @@ pub(super) fn add_values(details: &mut Details, reports: &[HelmReport]) {
 }
 
 /// Has the field names that the planner did not report itself pass its text check.
-pub(super) fn mask(
-    secrets: &manifests::text_check::TextCheck,
-    draft: &Draft,
-    verdict: &mut super::DraftPlan,
-) {
+pub(super) fn mask(secrets: &TextCheck, draft: &Draft, verdict: &mut super::DraftPlan) {
     let (details, findings) = (&mut verdict.details, &mut verdict.findings);
-    if let writer_state::state::DraftKind::Window { entries, .. } = &draft.kind
-        && (secrets.has_secrets() || draft.target.may_name_secrets())
-    {
-        details.edited.extend(entries.iter().map(|entry| {
-            (
-                entry.object_id().clone(),
-                writer_state::state::field_names(&entry.change),
-            )
-        }));
-    }
-
-    if let writer_state::state::DraftKind::Window { entries, .. } = &draft.kind
-        && draft.target.capture.edits_only
-    {
-        let harmless = entries.iter().filter(|it| !has_secret(secrets, &it.change));
-        details.without_secrets = harmless.map(|it| it.object_id().clone()).collect();
+    for entry in draft.entries() {
+        if let Change::Upsert { object, .. } = &entry.change
+            && !object.is_whole()
+        {
+            let fields = checked_fields(secrets, object);
+            details.checked.insert(entry.object_id().clone(), fields);
+        }
     }
 
     let recorded = findings
         .leftovers
         .iter_mut()
         .chain(&mut findings.refused_fields)
-        .chain(&mut findings.paused)
-        .map(|entry| &mut entry.field);
-    recorded
-        .chain(details.edited.values_mut().flatten())
-        .chain(details.in_values.values_mut().flatten())
-        .for_each(|name| secrets.mask(name));
+        .chain(&mut findings.paused);
+    recorded.for_each(|entry| secrets.mask(&mut entry.field));
     verdict
         .refused
         .values_mut()
         .chain(details.omitted.values_mut())
         .for_each(|refusal| secrets.mask_refusal(refusal));
+    mask_fields(secrets, &mut details.of_fields);
 }
 
-/// Returns whether an edited field has a secret in its name, or in its old or new value.
-fn has_secret(secrets: &manifests::text_check::TextCheck, change: &model::Change) -> bool {
-    let model::Change::Upsert { object, .. } = change else {
-        return false;
-    };
-    secrets.has_secrets() && {
-        let state = object.value_with_withheld();
-        let old = object
+pub(super) fn mask_fields(secrets: &TextCheck, of_fields: &mut OfFields) {
+    for refusal in &mut of_fields.refusals {
+        secrets.mask_refusal(refusal);
+    }
+    for (_, name) in &mut of_fields.excluded {
+        name.mask(|text| secrets.mask(text));
+    }
+}
+
+/// Looks for a secret in the name, the old value and the new value of each edited field.
+fn checked_fields(secrets: &TextCheck, edit: &Edit) -> Vec<CheckedField> {
+    let state = LazyCell::new(|| edit.value_with_withheld());
+    let has_secret = |path: &model::FieldPath| {
+        let old = edit
             .old_values()
             .iter()
-            .filter_map(model::edit::OldValue::value);
-        let fields = object.changed_fields().unwrap_or_default();
-        let values = old.chain(fields.iter().filter_map(|it| it.get(&state)));
-        let mut texts = values
-            .map(manifests::text_check::all_text)
-            .chain(fields.iter().map(ToString::to_string));
+            .filter(|old| old.field.overlaps(path));
+        let values = old
+            .filter_map(model::edit::OldValue::value)
+            .chain(path.get(&state));
+        let mut texts = values.map(all_text).chain([path.to_string()]);
         texts.any(|text| secrets.is_secret_in(&text))
-    }
+    };
+
+    let paths = edit.changed_fields().unwrap_or_default().iter();
+    let check = |(path, mut name): (_, model::FieldName)| {
+        name.mask(|text| secrets.mask(text));
+        CheckedField {
+            name,
+            has_secret: secrets.has_secrets() && has_secret(path),
+        }
+    };
+    paths
+        .zip(named_fields(edit, MAX_CHECKED_FIELDS))
+        .map(check)
+        .collect()
 }

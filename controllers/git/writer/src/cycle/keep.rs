@@ -183,6 +183,7 @@ impl Cycle<'_> {
             id: write.id,
             write: Some(made.clone()),
             refusals: Vec::new(),
+            of_fields: Default::default(),
         });
         Ok(Some(made))
     }

@@ -286,6 +286,7 @@ fn ambiguous(id: &ResourceId, candidates: &[&TargetKey]) -> Refusal {
         remedy: "give it the label app or app.kubernetes.io/name of one application, refer to it from there, or add its document in Git; that target must watch its type, and each folder must be readable".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

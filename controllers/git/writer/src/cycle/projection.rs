@@ -8,7 +8,7 @@ use model::RefusalCode::{Autoscaled, AutoscalersUnknown, PasswordWithheld, Subst
 use model::{Author, CommitId, Now, Refusal, RefusalScope};
 use repository::{Attempt, CommitText, SigningKey, StoreError, TreeEdit};
 
-use super::conflicts::leave_out_excluded;
+use super::conflicts::{excluded_fields, leave_out_excluded};
 use super::cycle_error::{folder_refusal, from_store, store_error, unsigned};
 use super::git_context::{MadeBy, Projection};
 use super::keep::{Earlier, Planned};
@@ -112,7 +112,10 @@ impl Cycle<'_> {
             Err(error) => return self.replay_nowhere(write, &error),
         };
         let mut intents = vec![Intent::Replay(write.actions.clone())];
-        leave_out_excluded(&mut intents, &write.target.capture.exclude);
+        let exclusions = &write.target.capture.exclude;
+        let mut excluded = excluded_fields(&mut intents, exclusions);
+        let whole = leave_out_excluded(&mut intents, exclusions).into_iter();
+        excluded.extend(whole.map(|id| (id, model::FieldName::default())));
         // The commit that won the race may have broken a build.
         let mut held = match &write.window {
             Some(window) => self.hold_for_builds(window, &snapshot.files, &policy, &mut intents)?,
@@ -189,6 +192,11 @@ impl Cycle<'_> {
             .window
             .as_ref()
             .is_some_and(|window| !window.is_late());
+        let mut of_fields = writer_state::results::OfFields {
+            refusals: std::mem::take(&mut outcome.differences.of_fields),
+            excluded,
+        };
+        super::details::mask_fields(&outcome.differences.secrets, &mut of_fields);
         let made = commit.map(|commit| PendingWrite {
             was_fresh: is_fresh && write.target.coordination.is_some(),
             overwritten,
@@ -199,11 +207,15 @@ impl Cycle<'_> {
             commit,
             ..write.clone()
         });
-        self.note_replay(Replay {
+        let mut replay = Replay {
             id: write.id,
-            write: made.clone(),
+            write: made,
             refusals,
-        });
+            of_fields,
+        };
+        replay.update_results();
+        let made = replay.write.clone();
+        self.note_replay(replay);
         Ok(made)
     }
 
@@ -228,6 +240,7 @@ impl Cycle<'_> {
             id: write.id,
             write: None,
             refusals: vec![refusal],
+            of_fields: Default::default(),
         });
         Ok(None)
     }
@@ -248,7 +261,12 @@ impl Cycle<'_> {
             Some(result) if folder_refused => *result = DraftResult::FolderRefused(replay.refusals),
             Some(DraftResult::Classified(verdict)) => {
                 verdict.write = replay.write;
+                let of_fields = &mut verdict.details.of_fields;
+                of_fields.refusals.extend(replay.of_fields.refusals);
+                of_fields.excluded.extend(replay.of_fields.excluded);
                 for refusal in replay.refusals {
+                    // It may take the place of one about other fields.
+                    verdict.details.of_fields.refusals.push(refusal.clone());
                     let reports = match refusal.code.is_conflict() {
                         true => &mut verdict.details.omitted,
                         false => &mut verdict.refused,
@@ -267,7 +285,15 @@ impl Cycle<'_> {
         let replayed = &mut self.outcome.replayed;
         let earlier = replayed.iter().position(|earlier| earlier.id == replay.id);
         if let Some(at) = earlier {
-            let mut refusals = replayed.remove(at).refusals;
+            let Replay {
+                mut refusals,
+                of_fields,
+                ..
+            } = replayed.remove(at);
+            let own = &mut replay.of_fields;
+            own.refusals
+                .extend(of_fields.refusals.into_iter().chain(refusals.clone()));
+            own.excluded.extend(of_fields.excluded);
             let refused_again = |one: &Refusal| {
                 replay
                     .refusals

@@ -7,7 +7,7 @@ use super::cycle_error::{from_remote, from_store, store_error};
 use super::git_context::BaseCommit;
 use super::order::{Cycle, Pushed};
 use super::{CycleError, ProvedBase, Published, Unanswered};
-use crate::journal::{Numbers, Sent};
+use crate::journal::{Numbers, Sent, SentWindow};
 use crate::state::BranchIdentity;
 use model::CommitId;
 
@@ -193,17 +193,27 @@ impl Cycle<'_> {
 
     /// Journals the push before it is sent. A push of only snapshots needs no record, as a new writer gets newer ones.
     fn note(&self, commit: &CommitId, on: Option<&CommitId>) -> Result<(), CycleError> {
+        let mut windows = Vec::from_iter(self.pending.iter().filter_map(|it| self.sent_window(it)));
         let mut numbers = Numbers::default();
         for write in &self.pending {
             numbers.extend(&write.numbers);
         }
         // Replayed from the journal, an earlier edit that needs no commit could undo one of these.
         for (draft, decided) in self.request.drafts.iter().zip(&self.outcome.drafts) {
-            if matches!(&decided.result, super::DraftResult::Classified(it) if it.write.is_none() && it.refused.is_empty())
+            if let super::DraftResult::Classified(verdict) = &decided.result
+                && verdict.write.is_none()
+                && verdict.refused.is_empty()
                 && self.pending.last().is_some_and(|last| draft.id < last.id)
                 && !self.saves.wait_for(std::iter::once(draft.id))
             {
                 numbers.extend(&draft.numbers);
+                windows.push(SentWindow {
+                    target: draft.target_key().clone(),
+                    numbers: draft.numbers.clone(),
+                    commit: None,
+                    results: verdict.results(draft.entries()).into(),
+                    overwritten: Vec::new(),
+                });
             }
         }
         let saves = self
@@ -217,12 +227,32 @@ impl Cycle<'_> {
             on: on.cloned(),
             numbers,
             saves,
+            windows,
         };
         push_log.note(&sent).map_err(|closed| CycleError {
             kind: PublicationErrorKind::Unreachable,
             message: closed.to_string(),
             not_before: None,
             unanswered: None,
+        })
+    }
+
+    /// Returns what the next process has to report of a write, if this one does not get the answer to its push.
+    fn sent_window(&self, write: &crate::state::PendingWrite) -> Option<SentWindow> {
+        let mut overwritten = write.overwritten.clone();
+        for one in &mut overwritten {
+            let mut earlier = self.pending.iter();
+            if let Some(own) = earlier.find(|it| Some(it.id) == one.unpushed) {
+                one.commit = own.commit.clone();
+            }
+            one.unpushed = None;
+        }
+        write.window.as_ref().map(|_| SentWindow {
+            target: write.target.key.clone(),
+            numbers: write.numbers.clone(),
+            commit: Some(write.commit.clone()),
+            results: std::sync::Arc::clone(&write.results),
+            overwritten,
         })
     }
 

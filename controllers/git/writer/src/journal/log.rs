@@ -121,6 +121,11 @@ impl Log {
         !self.state().added.is_empty()
     }
 
+    /// Returns the latest key of its records.
+    pub fn key(&self) -> Reader<Option<JournalKey>> {
+        self.state().key.clone()
+    }
+
     /// Returns whether an unsettled change waits for a key.
     pub fn has_unkeyed(&self) -> bool {
         !self.state().unkeyed.is_empty()

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use model::{CommitId, PullRequest, PullRequestState};
 use pull_requests::{Branches, Host, HostError, HostErrorKind};
-use status_store::change_log::ProposalEvent;
+use status_store::ledger::ProposalEvent;
 use status_store::{
     BranchRecord, PullRequestFailure, PullRequestLink, PullRequestProgress, PullRequestView,
 };

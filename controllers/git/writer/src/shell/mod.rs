@@ -46,8 +46,9 @@ pub struct BranchActor {
     final_event: Option<Event>,
     is_accepting: bool,
     journal_writer: JournalWriter,
-    /// The state's count of progress when the change log last asked about it.
-    reported_progress: u64,
+    journal_key: Option<Reader<Option<sops::JournalKey>>>,
+    /// The one that the ledger's key is derived from.
+    used_key: Arc<Option<sops::JournalKey>>,
     intake: watch::Sender<IntakeState>,
     publisher: Publisher<BranchView>,
     saves: Publisher<SaveStatuses>,
@@ -114,6 +115,7 @@ impl BranchActor {
                 committer: committer.clone(),
             });
         }
+        let journal_key = dependencies.journal.as_ref().map(|it| it.log().key());
         let journal_writer = JournalWriter::new(
             dependencies.journal,
             dependencies.sensitivity,
@@ -147,7 +149,8 @@ impl BranchActor {
             final_event: None,
             is_accepting: true,
             journal_writer,
-            reported_progress: 0,
+            journal_key,
+            used_key: Arc::default(),
             intake,
             publisher,
             saves,
@@ -167,7 +170,8 @@ impl BranchActor {
     }
 
     /// Reports the state of each change to a change log.
-    pub fn report_changes_to(&mut self, changes: ChangeRecorder) {
+    pub fn report_changes_to(&mut self, mut changes: ChangeRecorder) {
+        changes.exchange(self.state.ledger());
         self.changes = Some(changes);
     }
 
@@ -278,10 +282,11 @@ impl BranchActor {
         let now = self.clock.now();
         let recorded = self.recorder.as_ref().map(|_| without_content(&event));
         let had_window = !self.state.open_windows().is_empty();
+        self.prepare_ledger();
         let effects = self.state.step(now, event);
         self.inspection
             .set_plain_edit(self.state.unpushed_plain_edit());
-        self.report_changes();
+        self.publish_ledger();
         if let Some(proposal) = &self.proposal
             && !had_window
             && !self.state.open_windows().is_empty()
@@ -316,39 +321,34 @@ impl BranchActor {
         ended
     }
 
-    fn report_changes(&mut self) {
-        let events = self
-            .proposal
-            .as_ref()
-            .map(|it| std::mem::take(&mut it.state().events));
-        let reports = self.state.take_change_reports();
-        let added_documents = self.state.take_added_documents();
-        let writes = self.state.take_writes();
-        let progress = self.state.progress_count();
-        let has_moved = std::mem::replace(&mut self.reported_progress, progress) != progress;
-        let has_commit = |it: &status_store::ChangeReport| {
-            matches!(it.state, status_store::ChangeState::Pushed(_))
-        };
-        let has_news = reports.iter().any(has_commit) || events.iter().flatten().next().is_some();
-        let Some(changes) = &self.changes else {
-            return;
-        };
+    /// Gives the ledger what comes from outside of the state machine.
+    fn prepare_ledger(&mut self) {
+        let ledger = self.state.ledger();
+        if let Some(latest) = self.journal_key.as_ref().map(Reader::now)
+            && !Arc::ptr_eq(&latest, &self.used_key)
+        {
+            latest
+                .iter()
+                .for_each(|key| ledger.use_key(key.digest_key()));
+            self.used_key = latest;
+        }
+
         // A cycle decides on a reading from before its push, so its events do not concern its own commits.
-        for event in events.iter().flatten() {
-            changes.follow(event);
+        let proposal = self.proposal.as_ref();
+        let events = proposal.map(|it| std::mem::take(&mut it.state().events));
+        if let Some(changes) = &mut self.changes {
+            events
+                .iter()
+                .flatten()
+                .for_each(|it| changes.follow(ledger, it));
         }
-        for report in reports {
-            changes.record(report);
-        }
-        for added in &added_documents {
-            changes.note_added(added);
-        }
-        for write in &writes {
-            changes.note_write(write);
-        }
-        if has_moved || has_news {
-            changes.note_progress(&self.state);
-        }
+    }
+
+    fn publish_ledger(&mut self) {
+        match &mut self.changes {
+            Some(changes) => changes.exchange(self.state.ledger()),
+            None => self.state.ledger().take_updates(),
+        };
     }
 
     fn publish(&self) {

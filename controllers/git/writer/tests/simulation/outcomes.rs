@@ -1,9 +1,9 @@
-//! Checks each step: a change gets one outcome, at the latest in the step in which it leaves the journal.
+//! Checks each step: a change gets its outcome, at the latest in the step in which it leaves the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{Delivery, ResourceId};
-use status_store::{ChangeReport, ChangeState, ChangeSubject};
+use status_store::ledger::{Topic, Update};
 use writer::Effect;
 use writer::journal::DeliveryNumber;
 
@@ -13,10 +13,8 @@ pub(crate) struct Outcomes {
     pub(crate) open: BTreeMap<DeliveryNumber, (ResourceId, String)>,
     /// The saves in the journal.
     pub(crate) saves: BTreeSet<DeliveryNumber>,
-    /// The ids of the reports that had an outcome.
-    ended: BTreeSet<u64>,
-    /// The changes that have their outcome and are still in the journal.
-    lingering: Vec<(ResourceId, String)>,
+    /// The changes that have their outcome. The journal and the watch history may both bring one.
+    ended: BTreeSet<(ResourceId, String)>,
 }
 
 impl Outcomes {
@@ -31,24 +29,20 @@ impl Outcomes {
         let open = self
             .open
             .iter()
-            .filter(|(_, change)| !self.lingering.contains(change));
+            .filter(|(_, change)| !self.ended.contains(change));
         open.map(|(number, _)| *number)
     }
 
-    pub(crate) fn check(&mut self, effects: &[Effect], reports: &[ChangeReport]) {
-        for report in reports {
-            assert!(
-                !self.ended.contains(&report.id),
-                "a second outcome: {report:?}"
-            );
-            if report.state == ChangeState::Pending {
+    pub(crate) fn check(&mut self, effects: &[Effect], reports: &[Update]) {
+        for Update { entry, topics } in reports {
+            let Some(id) = entry.id.object() else {
                 continue;
-            }
-            self.ended.insert(report.id);
-            if let ChangeSubject::Object(id, _) = &report.subject {
-                self.lingering
-                    .push((id.clone(), report.resource_version.clone()));
-            }
+            };
+            let change = (id.clone(), entry.resource_version.clone());
+            match topics.contains(&Topic::Ignored) || !entry.is_pending() {
+                true => self.ended.insert(change),
+                false => self.ended.remove(&change),
+            };
         }
 
         for effect in effects {
@@ -61,9 +55,11 @@ impl Outcomes {
                 }
                 let change = self.open.remove(&number);
                 let change = change.unwrap_or_else(|| panic!("{number:?} is settled twice"));
-                let at = self.lingering.iter().position(|ended| *ended == change);
-                self.lingering
-                    .remove(at.unwrap_or_else(|| panic!("{change:?} has no outcome")));
+                let has_copy = self.open.values().any(|other| *other == change);
+                assert!(
+                    has_copy || self.ended.contains(&change),
+                    "{change:?} has no outcome"
+                );
             }
         }
     }

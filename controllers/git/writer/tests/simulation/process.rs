@@ -6,7 +6,8 @@ use manifests::{Encryption, TypeCatalog};
 use model::{
     CommitId, Delivery, DesiredObject, LiveObject, Namespace, Now, ServedType, Signature, TargetKey,
 };
-use status_store::ChangeReport;
+use status_store::change_log::{ChangeLog, ChangeRecorder};
+use status_store::ledger::{Topic, Update};
 use tempfile::TempDir;
 use writer::cycle::{Catalogs, CycleOutcome, CycleRequest, DraftResult, GitContext, Keyring};
 use writer::journal::{DeliveryNumber, Entry, Numbers};
@@ -26,6 +27,8 @@ pub(crate) struct Process {
     pub(crate) outcomes: Outcomes,
     /// What has happened since somebody last took it.
     pub(crate) news: Vec<News>,
+    pub(crate) log: ChangeLog,
+    recorder: ChangeRecorder,
     git_context: GitContext,
     journal: OpenJournal,
     next: DeliveryNumber,
@@ -34,7 +37,7 @@ pub(crate) struct Process {
 
 pub(crate) enum News {
     /// A report, and the last known tip before the step that made it.
-    Report(Box<ChangeReport>, Option<CommitId>),
+    Report(Update, Option<CommitId>),
     Announced(Box<Occurrence>),
     /// The changes of these resourceVersions wait for a failed cycle or a refused folder.
     Delayed(Vec<String>),
@@ -50,15 +53,27 @@ pub(crate) struct Api {
 }
 
 impl Process {
-    /// Starts from the journal, with an empty local store.
-    pub(crate) fn start(now: Now, disk: &Disk, host: &Host, api: &Arc<Api>) -> Self {
+    /// Starts from the journal and the records of edits, with an empty local store.
+    pub(crate) fn start(
+        now: Now,
+        disk: &Disk,
+        records: &[Arc<[u8]>],
+        host: &Host,
+        api: &Arc<Api>,
+    ) -> Self {
         let (store, (journal, recovered)) = (scratch(), disk.open());
         let (remote, path) = (Box::new(host.clone()), store.path().join("store"));
         let mut git_context =
             GitContext::new(target::identity(), remote, api.clone(), api.clone(), &path);
         git_context.use_push_log(Box::new(journal.clone()));
 
+        let log = ChangeLog::default();
+        log.add_target(&target::key());
+        assert_eq!(log.restore_edits(records), 0);
+
         let mut process = Self {
+            recorder: log.recorder(1, None),
+            log,
             state: BranchState::new(target::identity(), target::settings(), Signature::default()),
             running: None,
             outcomes: Outcomes::default(),
@@ -68,6 +83,10 @@ impl Process {
             next: recovered.next,
             _store: store,
         };
+        process
+            .state
+            .ledger()
+            .use_key(model::keep_live::DigestKey::new(&[1; 32]));
         for kept in &recovered.deliveries {
             process.outcomes.accept(kept.number, &kept.delivery);
         }
@@ -160,11 +179,15 @@ impl Process {
     pub(crate) fn feed(&mut self, now: Now, event: Event) {
         let known_tip = self.state.known_tip();
         let effects = self.state.step(now, event);
-        let reports = self.state.take_change_reports();
+        let mut reports = self.recorder.exchange(self.state.ledger());
+        reports.retain(|it| {
+            !it.topics
+                .is_disjoint(&[Topic::Reported, Topic::Ignored].into())
+        });
         self.outcomes.check(&effects, &reports);
         let reports = reports.into_iter();
         self.news
-            .extend(reports.map(|report| News::Report(Box::new(report), known_tip.clone())));
+            .extend(reports.map(|report| News::Report(report, known_tip.clone())));
 
         let mut is_permit_requested = false;
         for effect in effects {

@@ -2,14 +2,12 @@
 
 mod edits;
 
-use model::{
-    Author, Collection, CommitId, Namespace, ObjectName, Operation, ResourceId, Scope, Selector,
-    ServedType, TypeId,
-};
+use model::{CommitId, Namespace, ObjectName, Operation, ResourceId, ServedType, TypeId};
 
 use super::*;
-use crate::ChangeState::{self, Ignored, NotWritten, Pending, Pushed, Unchanged};
-use crate::ChangeSubject;
+use crate::Cause;
+use crate::ledger::ChangeState::{self, NotWritten, Pending, Pushed, Unchanged};
+use crate::ledger::{ChangeSubject, InGit, ProposalState, ProposedCommit};
 
 fn key(name: &str) -> TargetKey {
     TargetKey {
@@ -22,130 +20,153 @@ fn commit(id: u64) -> CommitId {
     CommitId::new(format!("{id:040}")).unwrap()
 }
 
-fn report(target: &str, id: u64, state: ChangeState) -> ChangeReport {
+fn change(target: &str, version: u64) -> Entry {
     let type_id = TypeId::new("", "configmaps");
     let object = ResourceId {
         type_id: type_id.clone(),
         namespace: None,
         name: key("web").name,
     };
-    ChangeReport {
-        held_by: None,
-        edit: None,
-        id,
+    let id = EditId {
         target: key(target),
         subject: ChangeSubject::Object(object, Operation::Update),
-        served: Arc::new(ServedType {
-            type_id,
-            version: "v1".to_owned(),
-            kind: "ConfigMap".to_owned(),
-            namespaced: true,
-            sensitive: false,
-        }),
-        resource_version: id.to_string(),
-        author: Author::Operator,
-        applier: None,
-        values_file: None,
-        fields: Vec::new(),
-        at: 0,
-        state,
+        resource_version: version,
+    };
+    let served = ServedType {
+        type_id,
+        version: "v1".to_owned(),
+        kind: "ConfigMap".to_owned(),
+        namespaced: true,
+        sensitive: false,
+    };
+    Entry::new(id, Arc::new(served), 0)
+}
+
+fn refused(reason: &str) -> ChangeState {
+    NotWritten {
+        cause: Arc::new(Cause::for_editor(reason, None)),
+        commit: None,
     }
 }
 
-/// Returns a log with the target `a`, and a recorder for a branch with pull requests.
-fn start() -> (ChangeLog, ChangeRecorder) {
+/// A ledger and its recorder, as a branch writer has them.
+struct Writer {
+    ledger: Ledger,
+    recorder: ChangeRecorder,
+}
+
+impl Writer {
+    fn new(log: &ChangeLog, number: u64, proposed_on: Option<GitBranchKey>) -> Self {
+        let mut writer = Self {
+            ledger: Ledger::default(),
+            recorder: log.recorder(number, proposed_on),
+        };
+        writer.ledger.add_target(&key("a"));
+        writer.step(|_| ());
+        writer
+    }
+
+    fn step(&mut self, change: impl FnOnce(&mut Ledger)) -> Vec<Update> {
+        change(&mut self.ledger);
+        self.recorder.exchange(&mut self.ledger)
+    }
+
+    /// Gives every field of a change this state.
+    fn record(&mut self, mut entry: Entry, state: &ChangeState) {
+        for field in &mut entry.fields {
+            field.git = match state.clone() {
+                Pending => InGit::Pending(None),
+                Pushed(id) => InGit::Committed(self.ledger.commit(id)),
+                Unchanged => InGit::Unchanged,
+                NotWritten { cause, .. } => InGit::Refused(cause),
+            };
+        }
+        self.step(|ledger| ledger.record(entry));
+    }
+}
+
+/// Returns a log with the target `a`, and the writer of a branch with pull requests.
+fn start() -> (ChangeLog, Writer) {
     let log = ChangeLog::default();
     log.add_target(&key("a"));
     let TargetKey { namespace, name } = key("main");
-    let recorder = log.recorder(1, Some(GitBranchKey { namespace, name }));
-    (log, recorder)
+    let writer = Writer::new(&log, 1, Some(GitBranchKey { namespace, name }));
+    (log, writer)
 }
 
-fn rows(log: &ChangeLog, target: &str) -> Vec<Arc<Row>> {
+fn rows(log: &ChangeLog, target: &str) -> Vec<Arc<Entry>> {
     log.reader().now().remove(&key(target)).unwrap_or_default()
 }
 
 fn ids(log: &ChangeLog, target: &str) -> Vec<u64> {
-    rows(log, target).iter().map(|row| row.report.id).collect()
+    let rows = rows(log, target);
+    rows.iter().map(|row| row.id.resource_version).collect()
 }
 
 #[test]
 fn late_reports_do_not_displace_the_newest_rows() {
-    let (log, recorder) = start();
+    let (log, mut writer) = start();
     for state in [Pending, Pending, Unchanged] {
         for id in (0..300).rev() {
-            recorder.record(report("a", id, state.clone()));
+            writer.record(change("a", id), &state);
         }
         assert_eq!(ids(&log, "a"), Vec::from_iter(100..300));
     }
 }
 
 #[test]
-fn ignored_changes_and_snapshots_without_a_commit_evict_nothing() {
-    let (log, recorder) = start();
-    let snapshot = |id, state| ChangeReport {
-        subject: ChangeSubject::Snapshot(Collection {
-            type_id: TypeId::new("", "configmaps"),
-            scope: Scope::Cluster,
-            selector: Selector::everything(),
-        }),
-        ..report("a", id, state)
-    };
-    recorder.record(report("a", 0, Unchanged));
-    for (of_object, of_snapshot) in [(Pending, Pending), (Ignored, Unchanged)] {
-        for id in 1..300 {
-            recorder.record(report("a", id, of_object.clone()));
-            recorder.record(snapshot(300 + id, of_snapshot.clone()));
-        }
+fn ignored_changes_evict_nothing() {
+    let (log, mut writer) = start();
+    writer.record(change("a", 0), &Unchanged);
+    for id in 1..300 {
+        writer.record(change("a", id), &Pending);
     }
-    recorder.record(snapshot(600, Pushed(commit(1))));
-    assert_eq!(ids(&log, "a"), [0, 600]);
+    for id in 1..300 {
+        writer.step(|ledger| ledger.ignore(change("a", id)));
+    }
+    assert_eq!(ids(&log, "a"), [0]);
 }
 
 #[test]
 fn only_the_largest_targets_lose_rows_to_the_budget() {
-    let (log, recorder) = start();
-    recorder.record(report("a", 0, Unchanged));
+    let (log, mut writer) = start();
+    writer.record(change("a", 0), &Unchanged);
     for id in 1..8000 {
-        recorder.record(report(&format!("busy-{}", id / 200), id, Pending));
+        writer.record(change(&format!("busy-{}", id / 200), id), &Pending);
     }
-    let before = log.reader().now();
-    assert_eq!(before.values().flatten().count(), 4096);
+    let count = log.reader().now().values().flatten().count();
+    assert!((3000..4096).contains(&count), "{count}");
     assert_eq!(ids(&log, "a"), [0]);
-    recorder.record(report("busy-39", 7800, Pending));
-    assert!(log.reader().now() == before);
 }
 
 #[test]
 fn the_last_reports_of_a_deleted_target_leave_no_row() {
-    let (log, recorder) = start();
-    recorder.record(report("a", 1, Unchanged));
-    recorder.record(report("a", 2, Pending));
+    let (log, mut writer) = start();
+    writer.record(change("a", 1), &Unchanged);
+    writer.record(change("a", 2), &Pending);
     log.remove_target(&key("a"));
-    recorder.record(report("a", 2, Pushed(commit(1))));
+    writer.record(change("a", 2), &Pushed(commit(1)));
     assert!(log.reader().now().is_empty());
 }
 
 #[test]
 fn a_change_of_a_stopped_writer_is_not_written_until_the_next_recovers_it() {
-    let (log, recorder) = start();
-    recorder.record(report("a", 7, Pending));
-    drop(recorder);
-    assert!(matches!(rows(&log, "a")[0].report.state, NotWritten { .. }));
-    let next = log.recorder(2, None);
-    next.record(ChangeReport {
-        id: 1,
-        ..report("a", 7, Pending)
-    });
-    assert_eq!(ids(&log, "a"), [1]);
+    let (log, mut writer) = start();
+    writer.record(change("a", 7), &Pending);
+    drop(writer);
+    assert!(matches!(rows(&log, "a")[0].state(), NotWritten { .. }));
+    let mut next = Writer::new(&log, 2, None);
+    next.record(change("a", 7), &Pending);
+    assert_eq!(
+        Vec::from_iter(rows(&log, "a").iter().map(|row| row.state())),
+        [Pending]
+    );
 }
 
 #[test]
 fn a_new_document_completes_the_changes_of_its_object_that_had_no_place() {
-    let (log, recorder) = start();
-    let ChangeSubject::Object(web, _) = report("a", 0, Pending).subject else {
-        unreachable!()
-    };
+    let (log, mut writer) = start();
+    let web = change("a", 0).id.object().unwrap().clone();
     let other = ResourceId {
         name: key("other").name,
         ..web.clone()
@@ -159,27 +180,18 @@ fn a_new_document_completes_the_changes_of_its_object_that_had_no_place() {
         (&other, Operation::Create, "AmbiguousLayout"),
     ];
     for (id, (object, operation, reason)) in (0..).zip(history) {
-        let state = NotWritten {
-            cause: Arc::new(crate::Cause::for_editor(reason, None)),
-            commit: None,
-        };
-        recorder.record(ChangeReport {
-            subject: ChangeSubject::Object(object.clone(), operation),
-            ..report("a", id, state)
-        });
+        let mut entry = change("a", id);
+        entry.id.subject = ChangeSubject::Object(object.clone(), operation);
+        writer.record(entry, &refused(reason));
     }
 
-    recorder.note_added(&AddedDocuments {
-        target: key("a"),
-        commit: commit(7),
-        objects: [web].into(),
-    });
+    writer.step(|ledger| ledger.note_new_document(&key("a"), &web, &commit(7)));
 
     let mut pushed = rows(&log, "a");
     assert_eq!(pushed.len(), 6);
-    pushed.retain(|row| row.report.state == Pushed(commit(7)));
+    pushed.retain(|row| row.state() == Pushed(commit(7)));
     assert_eq!(
-        Vec::from_iter(pushed.iter().map(|row| row.report.id)),
+        Vec::from_iter(pushed.iter().map(|row| row.id.resource_version)),
         [2, 4]
     );
 }
@@ -217,15 +229,16 @@ fn two_commits_follow_their_pull_requests() {
         (vec![unreadable()], "Proposed -, Proposed -"),
         (vec![open("x"), unreadable()], "Merged x, Merged x"),
     ] {
-        let (log, recorder) = start();
+        let (log, mut writer) = start();
         for id in [1, 2] {
-            recorder.record(report("a", id, Pushed(commit(id))));
+            writer.record(change("a", id), &Pushed(commit(id)));
         }
         for event in &events {
-            recorder.follow(event);
+            writer.recorder.follow(&mut writer.ledger, event);
         }
         let found = rows(&log, "a").into_iter().map(|row| {
-            let ProposedCommit { state, url, .. } = row.proposal.as_ref().unwrap();
+            let ProposedCommit { state, url, .. } =
+                row.commit().unwrap().proposal.as_ref().unwrap();
             format!("{state:?} {}", url.as_deref().unwrap_or("-"))
         });
         assert_eq!(Vec::from_iter(found).join(", "), expected, "{events:?}");

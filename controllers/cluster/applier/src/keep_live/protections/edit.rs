@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use applier_api::run::Run;
 use model::keep_live::EditedField;
-use model::{Author, CommitId, FieldPath, Millis, Operation, RepoPath};
+use model::{CommitId, FieldPath, Millis, RepoPath};
 use serde::{Deserialize, Serialize};
-use status_store::change_log::{ProposedCommit, Rollout, RowKey};
+use status_store::ledger::{ProposedCommit, Rollout};
 
 use super::object::SETTLE_TIME;
 
 /// Ends an edit whose end is never reported, such as that of an abandoned pull request.
 const MAX_AGE: Millis = 7 * 24 * 3_600_000;
-/// How long after its push or merge a revert is still reported to the editor.
+/// How long after its push or merge its end is still read.
 const REPORT_TIME: Millis = 3_600_000;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -25,26 +25,15 @@ pub(super) struct Protection {
     pub(super) fields: Vec<EditedField>,
     /// The others. They are never protected again.
     pub(super) lost: Vec<EditedField>,
-    /// Whether one of those still lacks its value.
+    /// Whether one of those still lacks its value. Earlier releases require it in the store.
     pub(super) is_reverted: bool,
     /// Whether it is only followed, and an applier may revert it.
     pub(super) is_released: bool,
     /// The last write that would have reverted it.
     pub(super) kept: Option<KeptWrite>,
-    /// Set once it is proposed, because no branch writer reports it again after a restart.
-    pub(super) listing: Option<Listing>,
-    /// Its row in the change log.
-    #[serde(skip)]
-    pub(super) row: Option<RowKey>,
-}
-
-/// What the row of an edit says beyond its object and its commit.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(in crate::keep_live) struct Listing {
-    pub(in crate::keep_live) operation: Operation,
-    pub(in crate::keep_live) author: Author,
-    pub(in crate::keep_live) fields: Vec<String>,
-    pub(in crate::keep_live) at: Millis,
+    /// What it does to its object, once a branch writer has reported it. With its version, that gives its `EditId`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) operation: Option<model::Operation>,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -118,8 +107,7 @@ impl Protection {
             is_reverted: false,
             is_released: false,
             kept: None,
-            listing: None,
-            row: None,
+            operation: None,
         }
     }
 
@@ -150,12 +138,7 @@ impl Protection {
     }
 
     pub(super) fn commit(&self) -> Option<&CommitId> {
-        match &self.stage {
-            Stage::Reviewed { .. } | Stage::Pending { .. } => None,
-            Stage::Proposed(commit, _)
-            | Stage::Pushed { commit, .. }
-            | Stage::Landed(Landed { commit, .. }) => Some(&commit.id),
-        }
+        self.stage.commit()
     }
 
     pub(super) fn kept_at(&self) -> Option<Millis> {
@@ -175,7 +158,7 @@ impl Protection {
         !self.fields.is_empty() && self.landed().is_none_or(|landed| !landed.is_finished)
     }
 
-    /// Returns whether a revert would be reported to its editor.
+    /// Returns whether a write of its object can still end a protection, or make an edit late.
     pub(super) fn is_followed(&self) -> bool {
         !self.fields.is_empty() || !self.lost.is_empty()
     }
@@ -202,6 +185,17 @@ impl Protection {
     pub(super) fn lose(&mut self, path: &FieldPath) {
         let lost = self.fields.extract_if(.., |own| own.path.overlaps(path));
         self.lost.extend(lost);
+    }
+}
+
+impl Stage {
+    pub(super) fn commit(&self) -> Option<&CommitId> {
+        match self {
+            Self::Reviewed { .. } | Self::Pending { .. } => None,
+            Self::Proposed(commit, _)
+            | Self::Pushed { commit, .. }
+            | Self::Landed(Landed { commit, .. }) => Some(&commit.id),
+        }
     }
 }
 

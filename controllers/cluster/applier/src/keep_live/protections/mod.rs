@@ -21,10 +21,12 @@ use applier_api::client::Reference;
 use applier_api::run::{Run, Status};
 use model::keep_live::{EditedField, Update};
 use model::{
-    ApplierOwner, CommitId, GitBranchKey, Millis, RepoPath, ResourceId, ServedType, TargetKey, Uid,
+    ApplierOwner, CommitId, FieldPath, GitBranchKey, Millis, Operation, RepoPath, ResourceId,
+    ServedType, TargetKey, Uid,
 };
 use serde_json::Value;
-use status_store::change_log::{Liveness, ProposalEvent, ProposedCommit, Rollout, Row, RowKey};
+use status_store::change_log::Liveness;
+use status_store::ledger::{ChangeSubject, EditId, ProposalEvent, ProposedCommit};
 use writer::effect::LiveReference;
 
 use self::edit::{Protection, Stage};
@@ -32,7 +34,6 @@ pub(super) use self::fetches::FetchOrder;
 use self::fetches::fetch_orders;
 use self::object::{Object, SETTLE_TIME};
 
-pub(super) use self::edit::Listing;
 pub(super) use self::stored::{Snapshot, Stored};
 
 /// The shortest time between two reads of a pull request that kept writes cause.
@@ -48,7 +49,7 @@ pub struct Review {
     /// The resourceVersion that it replaces.
     pub old_version: u64,
     pub fields: Vec<EditedField>,
-    /// Without protection, a revert is still reported to its editor.
+    /// Without protection, its applier is still asked to fetch its commit.
     pub is_protected: bool,
 }
 
@@ -60,9 +61,10 @@ pub(super) struct Change {
     pub(super) uid: Option<Uid>,
     pub(super) applier: Option<ApplierOwner>,
     pub(super) version: u64,
-    pub(super) row: RowKey,
-    pub(super) listing: Listing,
+    pub(super) operation: Operation,
     pub(super) outcome: Outcome,
+    /// The fields that do not share that outcome, because Git does not get them.
+    pub(super) refused: Vec<FieldPath>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -101,8 +103,6 @@ pub(super) struct History {
 pub(super) enum Effect {
     /// One runs at a time for each applier.
     Fetch(FetchOrder),
-    /// The change log lacks an edit that an earlier process has proposed.
-    List(Box<Row>),
     Job(Job),
 }
 
@@ -130,7 +130,6 @@ pub(super) enum Job {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Notice {
     Expired,
-    Reverted,
     RunFailed,
     /// A run that had the edit's commit was kept from changing the field.
     RollbackDelayed,
@@ -176,11 +175,6 @@ impl Protections {
             return;
         }
 
-        for (id, object) in &mut target.objects {
-            let rows = object.restore_rows(key, id).into_iter();
-            self.effects
-                .extend(rows.map(|row| (key.clone(), Effect::List(row.into()))));
-        }
         // Nobody has followed these objects for a while.
         let followed = target.objects.iter().filter(|(_, it)| it.is_unfinished());
         let reads = followed
@@ -414,23 +408,29 @@ impl Protections {
     }
 
     /// Returns what the rows of the followed edits have to say.
-    pub(super) fn liveness(&self, now: Millis) -> BTreeMap<(TargetKey, RowKey), Option<Liveness>> {
+    pub(super) fn liveness(&self, now: Millis) -> BTreeMap<EditId, Liveness> {
         let mut rows = BTreeMap::new();
         for (key, target) in &self.targets {
             // Until a write is kept the deadline moves, so the rows follow it in steps.
             let earliest = now - now % (target.timeout / 4).max(1);
-            for object in target.objects.values() {
+            for (id, object) in &target.objects {
                 let until = object.first_kept_at.unwrap_or(earliest) + target.timeout;
-                for edit in &object.edits {
-                    let is_kept = edit.is_protected() && object.applier.is_some();
+                for edit in object.edits.iter().filter(|edit| !edit.is_reviewed()) {
+                    let is_kept =
+                        edit.is_protected() && object.applier.is_some() && !edit.is_reverted;
                     let rollout = edit.landed().and_then(|landed| landed.rollout);
-                    let liveness = match (edit.is_reverted, rollout) {
-                        (true, Some(Rollout::Failed)) => rollout.map(Liveness::Released),
-                        (true, _) => Some(Liveness::Reverted),
-                        (false, _) if is_kept => Some(Liveness::KeptUntil(until)),
-                        (false, _) => rollout.map(Liveness::Released),
+                    let liveness = is_kept.then_some(Liveness::KeptUntil(until));
+                    let Some(liveness) = liveness.or(rollout.map(Liveness::Released)) else {
+                        continue;
                     };
-                    rows.extend(edit.row.map(|row| ((key.clone(), row), liveness)));
+                    // Earlier releases have not stored the operation.
+                    let operation = edit.operation.unwrap_or(Operation::Update);
+                    let row = EditId {
+                        target: key.clone(),
+                        subject: ChangeSubject::Object(id.clone(), operation),
+                        resource_version: edit.version,
+                    };
+                    rows.insert(row, liveness);
                 }
             }
         }

@@ -5,13 +5,10 @@ use std::sync::Arc;
 
 use applier_api::run::{Failure, Run, Status};
 use model::keep_live::{EditedField, PendingEdit, Update, keep};
-use model::{
-    ApplierOwner, CommitId, FieldPath, GitBranchKey, Millis, ResourceId, ServedType, TargetKey, Uid,
-};
+use model::{ApplierOwner, CommitId, FieldPath, GitBranchKey, Millis, ResourceId, ServedType, Uid};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use status_store::change_log::{EARLIER_PROCESS, ProposalEvent, ProposalState, Rollout, Row};
-use status_store::{ChangeReport, ChangeState, ChangeSubject, EditReport};
+use status_store::ledger::{ProposalEvent, ProposalState, Rollout};
 
 use super::edit::{Commit, KeptWrite, Landed, Protection, Stage};
 use super::{Change, History, Notice, Outcome, Review};
@@ -98,10 +95,7 @@ impl Object {
             }
             for edit in &mut self.edits {
                 edit.lost.retain(|lost| !lost.path.overlaps(&field.path));
-                // The row of a commit that was taken back says so for good.
-                let is_settled = edit.is_reverted && edit.lost.is_empty();
-                edit.row = edit.row.filter(|_| !(is_settled && edit.is_reached()));
-                edit.is_reverted &= !is_settled;
+                edit.is_reverted &= !edit.lost.is_empty();
             }
         }
 
@@ -120,21 +114,20 @@ impl Object {
     pub(super) fn note_change(&mut self, now: Millis, change: Change) {
         self.uid = change.uid.or(self.uid.take());
         self.note_applier(change.applier);
-        if change.listing.operation == model::Operation::Delete {
+        if change.operation == model::Operation::Delete {
             self.edits.iter_mut().for_each(|edit| edit.fields.clear());
         }
         let is_known = self.confirm(change.version);
         let is_own = |edit: &Protection| edit.version == change.version && !edit.is_reviewed();
-        // After a restart, both the journal and the watch history may report it. The first report counts.
-        let is_repeated = |edit: &Protection| {
-            let has_writer = matches!(edit.stage, Stage::Pending { until: None });
-            let has_other_row = edit.row.is_some_and(|row| row != change.row);
-            is_own(edit) && (edit.commit().is_some() || (has_writer && has_other_row))
-        };
+        // A process without the records of edits finds only that Git has it already.
+        let is_committed = |edit: &Protection| is_own(edit) && edit.commit().is_some();
         if !matches!(change.outcome, Outcome::Committed { .. })
-            && self.edits.iter().any(is_repeated)
+            && self.edits.iter().any(is_committed)
         {
             return;
+        }
+        for field in &change.refused {
+            self.end_field(field, is_own);
         }
 
         let Some(stage) = self.stage_after(now, change.outcome) else {
@@ -151,8 +144,11 @@ impl Object {
             );
         }
         for edit in self.edits.iter_mut().filter(|edit| is_own(edit)) {
-            (edit.stage, edit.row) = (stage.clone(), Some(change.row));
-            edit.listing = matches!(stage, Stage::Proposed(..)).then(|| change.listing.clone());
+            // The journal repeats a change whose commit is known.
+            if edit.commit().is_none() || edit.commit() != stage.commit() {
+                edit.stage = stage.clone();
+            }
+            edit.operation = Some(change.operation);
         }
         self.limit_edits();
     }
@@ -449,7 +445,7 @@ impl Object {
             let last = lost.iter().rfind(|other| other.path.overlaps(&field.path));
             field.is_live_in(live) || last.is_some_and(|last| last.is_live_in(live))
         };
-        let (mut is_news, mut is_replaced, mut count) = (false, false, 0);
+        let (mut is_replaced, mut count) = (false, 0);
         for edit in &mut self.edits {
             // A rollback goes back to the value before this edit, or before an earlier one.
             count += edit.lost.len();
@@ -465,10 +461,8 @@ impl Object {
                 .any(|field| !is_live(field) && (!is_reached || has_old_value(field)));
             is_replaced |=
                 is_reverted && edit.commit().is_none() && !edit.lost.iter().all(has_old_value);
-            is_news |= is_reverted && !edit.is_reverted;
             edit.is_reverted = is_reverted;
         }
-        self.notices.extend(is_news.then_some(Notice::Reverted));
         is_replaced
     }
 
@@ -501,38 +495,6 @@ impl Object {
         }
     }
 
-    /// Gives the committed edits their stored rows. Returns new rows for the proposed ones, which outlast those.
-    pub(super) fn restore_rows(&mut self, target: &TargetKey, id: &ResourceId) -> Vec<Row> {
-        let mut rows = Vec::new();
-        for edit in &mut self.edits {
-            edit.row = edit.commit().map(|_| (EARLIER_PROCESS, edit.version));
-            let (Stage::Proposed(commit, proposal), Some(listing)) = (&edit.stage, &edit.listing)
-            else {
-                continue;
-            };
-            let report = ChangeReport {
-                id: edit.version,
-                target: target.clone(),
-                subject: ChangeSubject::Object(id.clone(), listing.operation),
-                served: Arc::clone(&self.served),
-                resource_version: edit.version.to_string(),
-                author: listing.author.clone(),
-                applier: self.applier.clone(),
-                values_file: commit.values_file.clone(),
-                fields: listing.fields.clone(),
-                at: listing.at,
-                state: ChangeState::Pushed(commit.id.clone()),
-                held_by: None,
-                edit: Some(EditReport {
-                    uid: self.uid.clone(),
-                    ..EditReport::default()
-                }),
-            };
-            rows.push(Row::of_earlier_process(report, Some(proposal.clone())));
-        }
-        rows
-    }
-
     /// Lets the applier revert every edit. Git has those that have landed, so they need no run.
     fn release(&mut self) {
         let protected = self.edits.iter().filter(|edit| edit.is_protected());
@@ -548,27 +510,46 @@ impl Object {
     /// Removes edits that get no commit. A later edit of the same field then stands against the value that Git has.
     fn end(&mut self, is_ended: impl Fn(&Protection) -> bool) {
         while let Some(position) = self.edits.iter().position(&is_ended) {
-            let edit = self.edits.remove(position);
-            let kept = edit.kept.clone().filter(|_| edit.is_protected());
-            let was_stored = !edit.is_reviewed();
+            self.end_at(position);
+        }
+    }
 
-            let mut left = Vec::new();
-            for field in edit.fields.into_iter().rev() {
-                let mut later = self.edits[position..].iter_mut();
-                match later.find(|it| was_stored && it.overlaps(&field.path)) {
-                    Some(heir) => {
-                        heir.fields.insert(0, field);
-                        heir.kept = heir.kept.take().or(kept.clone());
-                    }
-                    None => left.insert(0, field),
+    fn end_at(&mut self, position: usize) {
+        let edit = self.edits.remove(position);
+        let kept = edit.kept.clone().filter(|_| edit.is_protected());
+        let was_stored = !edit.is_reviewed();
+
+        let mut left = Vec::new();
+        for field in edit.fields.into_iter().rev() {
+            let mut later = self.edits[position..].iter_mut();
+            match later.find(|it| was_stored && it.overlaps(&field.path)) {
+                Some(heir) => {
+                    heir.fields.insert(0, field);
+                    heir.kept = heir.kept.take().or(kept.clone());
                 }
-            }
-            let mut joined = Vec::new();
-            EditedField::join(&mut joined, left);
-            if let Some(kept) = kept.filter(|_| !joined.iter().all(EditedField::is_undone)) {
-                self.request_repair(Some(kept.at));
+                None => left.insert(0, field),
             }
         }
+        let mut joined = Vec::new();
+        EditedField::join(&mut joined, left);
+        if let Some(kept) = kept.filter(|_| !joined.iter().all(EditedField::is_undone)) {
+            self.request_repair(Some(kept.at));
+        }
+    }
+
+    /// Ends the protection of one field of an edit, whose other fields get a commit.
+    fn end_field(&mut self, field: &FieldPath, is_own: impl Fn(&Protection) -> bool) {
+        let Some(position) = self.edits.iter().position(is_own) else {
+            return;
+        };
+        let edit = &mut self.edits[position];
+        let fields = Vec::from_iter(edit.fields.extract_if(.., |it| it.path.overlaps(field)));
+        let refused = Protection {
+            fields,
+            ..edit.clone()
+        };
+        self.edits.insert(position + 1, refused);
+        self.end_at(position + 1);
     }
 
     fn lose(&mut self, field: &FieldPath) {

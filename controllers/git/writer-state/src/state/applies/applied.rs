@@ -2,7 +2,7 @@
 
 use model::{ApplierOwner, Collection, CommitId, Leftover, Millis, ResourceId, TargetKey};
 use planning::status::Applied;
-use status_store::change_log::Rollout;
+use status_store::ledger::Rollout;
 
 use super::{Applier, Applies, BranchFacts, Control, Targets};
 

@@ -1,24 +1,33 @@
 //! Follows each accepted change to its outcome. A change leaves the journal only with an [`Outcome`].
+//!
+//! [`report`] turns a change and its plan into an entry of the ledger, with the [`values`] that may be shown.
+//! [`recording`] gives the ledger its inputs at the end of each step.
+
+mod recording;
+mod report;
+mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifests::text_check::mask_unchecked;
-use model::{Author, Change, CommitId, Delivery, Edit, Millis, Refusal, ResourceId, Writer};
-use status_store::{Cause, ChangeReport, ChangeState, ChangeSubject, EditReport, LaterWrite};
+use model::{Change, CommitId, Delivery, Edit, FieldPath, Millis, Refusal, ResourceId, Writer};
+use status_store::Cause;
+use status_store::ledger::{ChangeSubject, EditId, EditReport, Entry};
 
-use super::unwritten::{Additions, entries};
+use self::report::{End, Report};
+use super::unwritten::Additions;
 use super::{Draft, DraftKind, PendingWrite, WriteId};
 use crate::cycle::{DraftPlan, Replay};
 use crate::effect::DropReason;
-use crate::journal::{DeliveryNumber, Numbers, Settlement};
+use crate::journal::{DeliveryNumber, Numbers, SentWindow, Settlement};
 use crate::message::{BranchMessage, Event};
+use crate::results::{ObjectResult, WindowResults, retained};
 
 /// How the changes of a write end, as far as their plan has not decided otherwise for single objects.
 #[derive(Debug, Clone)]
 pub(super) enum Outcome {
     Pushed(CommitId),
-    /// A previous process pushed them, and only Git knows what became of each.
+    /// A previous process pushed them, and has journaled their results with that.
     PushedEarlier,
     /// Their plan needs no commit.
     NoCommit {
@@ -48,18 +57,16 @@ impl Outcome {
     }
 }
 
-/// The changes and snapshots without an outcome, and the reports that the shell has not taken yet.
+/// The changes and snapshots without an outcome, and the reports that the ledger has not got yet.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Changes {
-    last_id: u64,
-    /// The open changes up to this id have been reported as waiting for a failing push.
-    last_delayed_id: u64,
-    open: BTreeMap<DeliveryNumber, Open>,
-    snapshots: BTreeMap<WriteId, Open>,
+    /// The changes before this one have been reported as waiting for a failing push.
+    first_undelayed: Option<DeliveryNumber>,
+    in_flight: BTreeMap<DeliveryNumber, InFlight>,
+    /// How many of those each id has. The journal and the watch history may both bring a change.
+    copies: BTreeMap<EditId, usize>,
+    snapshots: BTreeMap<WriteId, InFlight>,
     reports: Vec<Report>,
-    writes: Vec<LaterWrite>,
-    /// The reports whose field names have passed the text check of a plan.
-    checked: BTreeSet<u64>,
     /// The changes of each object that wait for their first plan.
     unplanned: BTreeMap<Place, BTreeSet<DeliveryNumber>>,
     /// The objects whose changes were planned or finished in this step.
@@ -68,27 +75,36 @@ pub(super) struct Changes {
 
 type Place = (model::TargetKey, ResourceId);
 
-/// A report, with what is needed to describe its values.
+/// A change in the journal, and what is needed to give each of its fields a result.
 #[derive(Debug, Clone)]
-pub(super) struct Report {
-    pub(super) report: ChangeReport,
-    /// Set if its old values are known.
-    pub(super) edit: Option<Arc<Edit>>,
-    /// Whether a plan has written all of it that does not yield, and found no secret in its values.
-    pub(super) is_checked: bool,
-    /// Whether it may follow an edit that Git lacks, and so bring back a value of the applier that is no longer live.
-    pub(super) may_restore: bool,
-}
-
-#[derive(Debug, Clone)]
-struct Open {
-    report: ChangeReport,
+struct InFlight {
+    /// Without its fields.
+    entry: Entry,
     /// Set if its changed fields are known.
     edit: Option<Arc<Edit>>,
-    plan: Plan,
+    /// What the last plan did with its object.
+    result: Option<Arc<ObjectResult>>,
+    /// Its fields that have another value at the end of its commit window.
+    superseded: Vec<FieldPath>,
+    history: History,
+    /// Set once a push of the previous process is found to have it: the commit, if it needed one.
+    #[expect(clippy::option_option, reason = "it may have landed without a commit")]
+    landed: Option<Option<CommitId>>,
     replaced: Replaced,
-    /// Whether it is a user's, and no report has said yet why it waits.
-    waits_silently: bool,
+    held_by: Option<Arc<Cause>>,
+    writer: Writer,
+}
+
+/// What its object had before an edit, which decides what its values can reveal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum History {
+    /// No earlier edit of the object is unwritten.
+    FromGit,
+    /// One may be, so this one may bring back a value of the applier that is no longer live. Without a plan that is not
+    /// known.
+    MayBeEdited,
+    /// It has brought such a value back.
+    Restored,
 }
 
 /// How much of a change later ones have replaced, after the host refused a commit of its object.
@@ -100,78 +116,65 @@ enum Replaced {
     All,
 }
 
-/// What the last plan did with a change's object.
-#[derive(Debug, Clone, Default)]
-struct Plan {
-    is_written: bool,
-    /// Why it is not written, or only in part.
-    cause: Option<Arc<Cause>>,
-    is_autoscalers: bool,
-    is_without_secrets: bool,
-    /// Whether no earlier edit of its object is unwritten. Without a plan that is not known.
-    is_first_edit: bool,
-    /// Whether another target writes or reports it, and so has the only result.
-    is_left_to_other_target: bool,
-}
-
-impl Plan {
-    /// A field that yields is checked like the written ones. Any other cause may be a secret, or keep one from being found.
-    fn has_checked_all_values(&self) -> bool {
-        let only_yields = self
-            .cause
-            .as_ref()
-            .is_none_or(|cause| cause.yields_to.is_some());
-        self.is_written && only_yields && self.is_without_secrets
-    }
-}
-
-impl Open {
-    fn report(&self) -> Report {
-        let plan = &self.plan;
-        Report {
-            report: self.report.clone(),
-            edit: self.edit.clone(),
-            is_checked: plan.has_checked_all_values(),
-            may_restore: !plan.is_first_edit,
+impl InFlight {
+    fn new(entry: Entry, edit: Option<Arc<Edit>>, writer: Writer) -> Self {
+        Self {
+            entry,
+            edit,
+            result: None,
+            superseded: Vec::new(),
+            history: History::MayBeEdited,
+            landed: None,
+            replaced: Replaced::Nothing,
+            held_by: None,
+            writer,
         }
     }
 
-    fn hold(&mut self, cause: &Arc<Cause>) -> Report {
-        self.waits_silently = false;
-        let mut held = self.report();
-        held.report.held_by = Some(Arc::clone(cause));
-        held
+    fn pending(&self) -> Report {
+        Report::new(self.clone(), End::Pending)
     }
 
-    fn finish(self, outcome: &Outcome) -> Report {
-        let mut last = self.report();
-        let commit = match outcome {
-            Outcome::Pushed(commit) if self.plan.is_written => Some(commit.clone()),
-            _ => None,
+    fn hold(&mut self, cause: &Arc<Cause>) -> Report {
+        self.held_by = Some(Arc::clone(cause));
+        self.pending()
+    }
+
+    /// Returns its fields, or the whole object.
+    fn paths(&self) -> Vec<FieldPath> {
+        match self.edit.as_deref().filter(|edit| !edit.is_whole()) {
+            Some(edit) => edit.changed_fields().unwrap_or_default().to_vec(),
+            None => vec![FieldPath::default()],
+        }
+    }
+
+    fn is_deletion(&self) -> bool {
+        self.entry.id.operation() == Some(model::Operation::Delete)
+    }
+
+    /// Returns its fields that the later changes of its object, which come oldest first, leave with another value.
+    fn superseded_by(&self, later: &[&Self]) -> Vec<FieldPath> {
+        let mut paths = self.paths();
+        let Some(last) = later.last() else {
+            return Vec::new();
         };
-        let cause = match outcome {
-            Outcome::Refused(cause) => Some(Arc::clone(cause)),
-            Outcome::Dropped(why) => Some(Arc::new(why.cause())),
-            _ => self.plan.cause,
+        if self.is_deletion() || last.is_deletion() {
+            paths.retain(|_| self.is_deletion() != last.is_deletion());
+            return paths;
+        }
+        let value = |change: &Self, path: &FieldPath| {
+            let state = change.edit.as_ref()?.value_with_withheld();
+            path.get(&state).cloned()
         };
-        last.report.state = match (outcome, cause, commit) {
-            (Outcome::PushedEarlier | Outcome::NotAnEdit, ..) => ChangeState::Ignored,
-            (_, _, None) if self.plan.is_left_to_other_target => ChangeState::Ignored,
-            (_, None, commit)
-                if self.replaced == Replaced::All
-                    || (self.replaced == Replaced::Some && commit.is_none()) =>
-            {
-                ChangeState::NotWritten {
-                    cause: replaced(),
-                    commit: None,
-                }
-            }
-            (_, Some(cause), commit) => ChangeState::NotWritten { cause, commit },
-            (_, None, Some(commit)) => ChangeState::Pushed(commit),
-            (_, None, None) if self.plan.is_autoscalers => ChangeState::Ignored,
-            (_, None, None) => ChangeState::Unchanged,
-        };
-        last
+        paths.retain(|path| {
+            let writes_it = |it: &&&Self| it.paths().iter().any(|other| other.overlaps(path));
+            let last = later
+                .iter()
+                .rfind(writes_it)
+                .filter(|_| path.parent().is_some());
+            last.is_some_and(|last| value(last, path) != value(self, path))
+        });
+        paths
     }
 }
 
@@ -200,61 +203,48 @@ impl Changes {
             Change::Upsert { object, .. } => Some(object),
             Change::Remove { .. } => None,
         };
-        self.last_id += 1;
-        let report = ChangeReport {
+        let subject = ChangeSubject::Object(delivery.object_id().clone(), change.operation());
+        let id = EditId::new(
+            delivery.target.clone(),
+            subject,
+            change.resource_version(),
+            at,
+        );
+        *self.copies.entry(id.clone()).or_default() += 1;
+        let entry = Entry {
+            resource_version: change.resource_version().to_owned(),
+            author: delivery.author.clone(),
+            applier: delivery.applier().cloned(),
             edit: Some(EditReport {
                 uid: object.and_then(|object| object.uid().cloned()),
                 ..EditReport::default()
             }),
-            id: self.last_id,
-            target: delivery.target.clone(),
-            subject: ChangeSubject::Object(delivery.object_id().clone(), change.operation()),
-            served: Arc::clone(change.served()),
-            resource_version: change.resource_version().to_owned(),
-            author: delivery.author.clone(),
-            applier: delivery.applier().cloned(),
-            values_file: None,
-            fields: entries::field_names(change),
-            at,
-            held_by: None,
-            state: ChangeState::Pending,
+            ..Entry::new(id, Arc::clone(change.served()), at)
         };
+
+        let edit = object.filter(|edit| edit.changed_fields().is_some());
+        let change = InFlight::new(entry, edit.cloned(), delivery.writer);
+        if delivery.writer != Writer::Applier {
+            self.reports.push(change.pending());
+        }
+        self.in_flight.insert(number, change);
         let place = (delivery.target.clone(), delivery.object_id().clone());
         self.unplanned.entry(place).or_default().insert(number);
-        let open = Open {
-            report,
-            edit: object.filter(|edit| !edit.old_values().is_empty()).cloned(),
-            plan: Plan::default(),
-            replaced: Replaced::Nothing,
-            waits_silently: delivery.writer.is_user(),
-        };
-        if delivery.writer != Writer::Applier {
-            self.reports.push(open.report());
-        }
-        self.open.insert(number, open);
+    }
 
-        let is_persons = match delivery.writer {
-            Writer::User | Writer::Paused => true,
-            Writer::Applier => false,
-            _ => delivery.author.is_person(),
-        };
-        self.writes.push(LaterWrite {
-            target: delivery.target.clone(),
-            object: delivery.object_id().clone(),
-            resource_version: change.resource_version().to_owned(),
-            edit: object.cloned(),
-            is_by_person: is_persons,
-        });
+    /// Reports the changes of a target again, because only its settings say which of their values may be shown.
+    fn report_again(&mut self, target: &model::TargetKey) {
+        let own = self
+            .in_flight
+            .values()
+            .filter(|change| change.entry.id.target == *target && change.writer != Writer::Applier);
+        self.reports.extend(own.map(InFlight::pending));
     }
 
     /// Returns whether a change or a snapshot of a target has no outcome yet.
     pub(super) fn has_open(&self, target: &model::TargetKey) -> bool {
-        let mut open = self.open.values().chain(self.snapshots.values());
-        open.any(|it| it.report.target == *target)
-    }
-
-    pub(super) fn take_writes(&mut self) -> Vec<LaterWrite> {
-        std::mem::take(&mut self.writes)
+        let mut open = self.in_flight.values().chain(self.snapshots.values());
+        open.any(|it| it.entry.id.target == *target)
     }
 
     /// Returns whether a change of an object is on its way to a plan, so that its difference is no news.
@@ -272,15 +262,13 @@ impl Changes {
     }
 
     fn note_decided(&mut self, number: DeliveryNumber) {
-        let Some(ChangeReport {
-            target,
-            subject: ChangeSubject::Object(id, _),
-            ..
-        }) = self.open.get(&number).map(|open| &open.report)
-        else {
+        let Some(id) = self.in_flight.get(&number).map(|it| &it.entry.id) else {
             return;
         };
-        let place = (target.clone(), id.clone());
+        let Some(object) = id.object() else {
+            return;
+        };
+        let place = (id.target.clone(), object.clone());
         if let Some(numbers) = self.unplanned.get_mut(&place) {
             numbers.remove(&number);
             if numbers.is_empty() {
@@ -301,131 +289,119 @@ impl Changes {
             .iter()
             .for_each(|number| self.note_decided(number));
         if let DraftKind::Resync(snapshot) = &draft.kind {
-            let cause = additions.news.first().map(|refusal| {
-                let mut cause = Cause::from(refusal);
-                let object = refusal.object.as_ref().map(|id| format!("{id}: "));
-                cause.message.insert_str(0, &object.unwrap_or_default());
-                Arc::new(cause)
-            });
-            if verdict.write.is_none() && cause.is_none() {
-                return;
+            return self.open_snapshot(draft, snapshot, verdict, additions);
+        }
+
+        let mut results = verdict.results(draft.entries());
+        for (id, result) in &mut results.0 {
+            additions.amend(id, verdict, result);
+        }
+        self.take_results(&draft.numbers, &results, |id| {
+            match (
+                additions.restored.contains(id),
+                additions.edited_before.contains(id),
+            ) {
+                (true, _) => History::Restored,
+                (false, true) => History::MayBeEdited,
+                (false, false) => History::FromGit,
             }
-            self.last_id += 1;
-            let report = ChangeReport {
-                id: self.last_id,
-                target: snapshot.target.clone(),
-                subject: ChangeSubject::Snapshot(snapshot.collection.clone()),
-                served: Arc::clone(&snapshot.served),
-                resource_version: snapshot.resource_version.clone(),
-                author: Author::Operator,
-                applier: None,
-                values_file: None,
-                fields: Vec::new(),
-                at: draft.closed_at.wall,
-                edit: None,
-                held_by: None,
-                state: ChangeState::Pending,
-            };
-            let plan = Plan {
-                is_written: true,
-                cause,
-                ..Plan::default()
-            };
-            let open = Open {
-                report,
-                edit: None,
-                plan,
-                replaced: Replaced::Nothing,
-                waits_silently: false,
-            };
-            self.reports.push(open.report());
-            self.snapshots.insert(draft.id, open);
+        });
+    }
+
+    fn open_snapshot(
+        &mut self,
+        draft: &Draft,
+        snapshot: &model::Snapshot,
+        verdict: &DraftPlan,
+        additions: &Additions,
+    ) {
+        if verdict.write.is_none() {
             return;
         }
-        let (written, details) = (objects_of(verdict.write.as_ref()), &verdict.details);
-        let mut counts = BTreeMap::<ResourceId, usize>::new();
-        self.update(&draft.numbers, |id, _| {
-            *counts.entry(id.clone()).or_default() += 1;
-        });
+        // Two snapshots of a quiet collection have the same resourceVersion.
+        let id = EditId {
+            target: snapshot.target.clone(),
+            subject: ChangeSubject::Snapshot(snapshot.collection.clone()),
+            resource_version: draft.closed_at.wall + draft.id.0,
+        };
+        let entry = Entry {
+            resource_version: snapshot.resource_version.clone(),
+            ..Entry::new(id, Arc::clone(&snapshot.served), draft.closed_at.wall)
+        };
+        let mut change = InFlight::new(entry, None, Writer::Applier);
+        change.result = Some(snapshot_result(additions.news.first()));
+        self.snapshots.insert(draft.id, change);
+    }
 
-        let (mut checked, mut seen) = (Vec::new(), BTreeSet::new());
-        self.update(&draft.numbers, |id, Open { report, plan, .. }| {
-            let opaque = additions.opaque_edits.get(id);
-            let refusal = verdict
-                .refused
-                .get(id)
-                .or(additions.omission(verdict, id))
-                .or(opaque.map(|it| &it.refusal))
-                .filter(|_| !additions.restored.contains(id));
-            let cause = refusal
-                .map(|it| Cause {
-                    is_of_several: counts[id] > 1,
-                    ..it.into()
-                })
-                .or_else(|| details.left_out.get(id).cloned())
-                .or_else(|| verdict.retained.contains(id).then(retained));
-            let is_first_in_window = seen.insert(id.clone());
-            *plan = Plan {
-                is_written: written.contains(id),
-                cause: cause.map(Arc::new),
-                is_autoscalers: details.scaled.contains(id) && !report.author.is_person(),
-                is_without_secrets: details.without_secrets.contains(id)
-                    && !additions.restored.contains(id),
-                is_first_edit: is_first_in_window && !additions.edited_before.contains(id),
-                is_left_to_other_target: details.is_left_to_other_target(id),
-            };
-            report.values_file = details.values_files.get(id).cloned();
-            if let Some(edit) = &mut report.edit {
-                edit.side_effects = details.side_effects.get(id).cloned().unwrap_or_default();
+    /// Gives the changes of a commit window their objects' results. Of two edits of a field, the earlier follows the later.
+    fn take_results(
+        &mut self,
+        numbers: &Numbers,
+        results: &WindowResults,
+        history_of: impl Fn(&ResourceId) -> History,
+    ) {
+        let mut by_object = BTreeMap::<ResourceId, Vec<DeliveryNumber>>::new();
+        for number in numbers.iter() {
+            if let Some(id) = self
+                .in_flight
+                .get(&number)
+                .and_then(|it| it.entry.id.object())
+            {
+                by_object.entry(id.clone()).or_default().push(number);
             }
-            checked.push(report.id);
-            if let Some(edited) = details.edited.get(id) {
-                report
-                    .fields
-                    .iter_mut()
-                    .filter(|name| !edited.contains(name))
-                    .for_each(mask_unchecked);
+        }
+
+        for (id, numbers) in by_object {
+            let result = Arc::new(results.0.get(&id).cloned().unwrap_or_default());
+            let changes = Vec::from_iter(numbers.iter().map(|number| &self.in_flight[number]));
+            let superseded = (changes.iter().enumerate())
+                .map(|(position, change)| change.superseded_by(&changes[position + 1..]));
+            let superseded = Vec::from_iter(superseded);
+
+            let mut history = history_of(&id);
+            for (number, superseded) in numbers.iter().zip(superseded) {
+                if let Some(change) = self.in_flight.get_mut(number) {
+                    change.result = Some(Arc::clone(&result));
+                    (change.superseded, change.history) = (superseded, history);
+                }
+                if history == History::FromGit {
+                    history = History::MayBeEdited;
+                }
             }
-            if report.fields.is_empty() {
-                let fields = opaque
-                    .map(|it| &it.fields)
-                    .into_iter()
-                    .chain(details.fields.get(id));
-                report.fields = fields.flatten().cloned().collect();
-            }
-        });
-        self.checked.extend(checked);
+        }
     }
 
     /// Takes the plan of a write on a newer tip. Under `keeps_documents`, that has left out its deletions.
     pub(super) fn note_replay(
         &mut self,
-        numbers: &Numbers,
+        write: &PendingWrite,
         replay: &Replay,
         keeps_documents: bool,
     ) {
-        let written = objects_of(replay.write.as_ref());
-        let refusals = replay.refusals.iter();
-        let refused: BTreeMap<_, _> = refusals
-            .filter_map(|it| Some((it.object.as_ref()?, it)))
-            .collect();
-        self.update(numbers, |id, Open { report, plan, .. }| {
-            let is_deletion = matches!(
-                report.subject,
-                ChangeSubject::Object(_, model::Operation::Delete)
-            );
-            let is_retained =
-                keeps_documents && is_deletion && plan.is_written && !written.contains(id);
-            let cause = refused
-                .get(id)
-                .map(|it| Cause::from(*it))
-                .or_else(|| is_retained.then(retained));
-            plan.cause = cause.map(Arc::new).or(plan.cause.take());
-            plan.is_written = written.contains(id);
+        let entries = write.window.iter().flat_map(|window| window.entries());
+        let entries = BTreeMap::from_iter(entries.map(|entry| (entry.object_id(), entry)));
+        self.update(&write.numbers, |id, change| {
+            let is_deletion = change.is_deletion();
+            let (Some(result), Some(entry)) = (&mut change.result, entries.get(id)) else {
+                return;
+            };
+            let (was_written, result) = (result.is_written, Arc::make_mut(result));
+            result.add_replay(replay, entry);
+            if keeps_documents && is_deletion && was_written && !result.is_written {
+                result.left_out = Some(retained());
+            }
         });
         if let Some(refusal) = replay.refusals.first() {
             self.note_refused_snapshot(replay.id, refusal);
         }
+    }
+
+    /// Takes the results that the previous process has journaled with a push, which has landed.
+    pub(super) fn note_landed(&mut self, window: &SentWindow) {
+        self.take_results(&window.numbers, &window.results, |_| History::MayBeEdited);
+        self.update(&window.numbers, |_, change| {
+            change.landed = Some(window.commit.clone());
+        });
     }
 
     /// Reports why changes stay pending.
@@ -433,29 +409,33 @@ impl Changes {
         let cause = Arc::new(Cause::from(refusal));
         for number in numbers.iter() {
             self.note_decided(number);
-            let open = self.open.get_mut(&number);
-            self.reports.extend(open.map(|open| open.hold(&cause)));
+            let change = self.in_flight.get_mut(&number);
+            self.reports.extend(change.map(|it| it.hold(&cause)));
         }
     }
 
     /// Reports, once for each, that the users' changes wait because pushing fails. It reads only the new ones, since
     /// each step of an outage calls it.
-    pub(super) fn note_failing_push(&mut self, cause: impl FnOnce() -> Cause) {
-        let last_delayed_id = std::mem::replace(&mut self.last_delayed_id, self.last_id);
-        let newest_first = self.open.values_mut().rev();
-        let new = newest_first.take_while(|open| open.report.id > last_delayed_id);
-        let silent =
-            Vec::from_iter(new.filter(|open| open.waits_silently && open.plan.cause.is_none()));
+    fn note_failing_push(&mut self, cause: impl FnOnce() -> Cause) {
+        let first = self.first_undelayed.unwrap_or(DeliveryNumber(0));
+        let next = self.in_flight.last_key_value().map(|(last, _)| last.next());
+        self.first_undelayed = self.first_undelayed.max(next);
+
+        let is_silent = |change: &&mut InFlight| {
+            change.writer.is_user() && change.held_by.is_none() && !change.is_refused_whole()
+        };
+        let new = self.in_flight.range_mut(first..).map(|(_, change)| change);
+        let silent = Vec::from_iter(new.filter(is_silent));
         if !silent.is_empty() {
             let cause = Arc::new(cause());
             self.reports
-                .extend(silent.into_iter().rev().map(|open| open.hold(&cause)));
+                .extend(silent.into_iter().map(|change| change.hold(&cause)));
         }
     }
 
     pub(super) fn note_refused_snapshot(&mut self, write: WriteId, refusal: &Refusal) {
-        if let Some(open) = self.snapshots.get_mut(&write) {
-            open.plan.cause = Some(Arc::new(refusal.into()));
+        if let Some(snapshot) = self.snapshots.get_mut(&write) {
+            snapshot.result = Some(snapshot_result(Some(refusal)));
         }
     }
 
@@ -469,8 +449,8 @@ impl Changes {
             .map(|it| (it, Replaced::Some))
             .chain([(all, Replaced::All)])
         {
-            self.update(numbers, |_, open| {
-                open.replaced = open.replaced.max(replaced);
+            self.update(numbers, |_, change| {
+                change.replaced = change.replaced.max(replaced);
             });
         }
     }
@@ -480,74 +460,75 @@ impl Changes {
         let objects: BTreeSet<_> = entries.iter().map(Delivery::object_id).collect();
         let (mut inside, mut outside) = (Numbers::default(), Numbers::default());
         for number in numbers.iter() {
-            match self.open.get(&number).map(|it| &it.report.subject) {
-                Some(ChangeSubject::Object(id, _)) if objects.contains(id) => inside.insert(number),
+            match self
+                .in_flight
+                .get(&number)
+                .and_then(|it| it.entry.id.object())
+            {
+                Some(id) if objects.contains(id) => inside.insert(number),
                 _ => outside.insert(number),
             }
         }
         (inside, outside)
     }
 
-    fn update(&mut self, numbers: &Numbers, mut update: impl FnMut(&ResourceId, &mut Open)) {
+    fn update(&mut self, numbers: &Numbers, mut update: impl FnMut(&ResourceId, &mut InFlight)) {
         for number in numbers.iter() {
-            if let Some(open) = self.open.get_mut(&number)
-                && let ChangeSubject::Object(id, _) = open.report.subject.clone()
+            if let Some(change) = self.in_flight.get_mut(&number)
+                && let Some(id) = change.entry.id.object().cloned()
             {
-                update(&id, open);
+                update(&id, change);
             }
         }
     }
 
     /// Gives a change its outcome, and returns its report.
-    pub(super) fn finish(
-        &mut self,
-        number: DeliveryNumber,
-        outcome: &Outcome,
-    ) -> Option<&ChangeReport> {
+    pub(super) fn finish(&mut self, number: DeliveryNumber, outcome: &Outcome) -> Option<&Report> {
         // Its comparison after the plan has included the commit.
-        if !matches!(outcome, Outcome::Pushed(_))
-            || self
-                .open
-                .get(&number)
-                .is_some_and(|open| !open.plan.is_written)
-        {
+        let is_written = self
+            .in_flight
+            .get(&number)
+            .is_some_and(InFlight::is_written);
+        if !matches!(outcome, Outcome::Pushed(_)) || !is_written {
             self.note_decided(number);
         }
-        let open = self.open.remove(&number)?;
-        self.reports.push(open.finish(outcome));
-        self.reports.last().map(|it| &it.report)
-    }
-
-    /// Finishes a write's snapshot, if it has one.
-    pub(super) fn finish_snapshot(&mut self, write: WriteId, outcome: &Outcome) {
-        self.reports
-            .extend(self.snapshots.remove(&write).map(|it| it.finish(outcome)));
-    }
-
-    pub(super) fn take_reports(
-        &mut self,
-        may_name_secrets: impl Fn(&model::TargetKey) -> bool,
-    ) -> Vec<Report> {
-        for Report { report, .. } in &mut self.reports {
-            let is_checked = match report.state {
-                ChangeState::Pending => self.checked.contains(&report.id),
-                _ => self.checked.remove(&report.id),
-            };
-            if !is_checked && may_name_secrets(&report.target) {
-                report.fields.iter_mut().for_each(mask_unchecked);
+        let change = self.in_flight.remove(&number)?;
+        let copies = self.copies.remove(&change.entry.id).unwrap_or(1) - 1;
+        let end = change.end(outcome);
+        if copies > 0 {
+            self.copies.insert(change.entry.id.clone(), copies);
+            // The other copy gets the result.
+            if matches!(end, End::Ignored) {
+                return None;
             }
         }
-        std::mem::take(&mut self.reports)
+        self.reports.push(Report::new(change, end));
+        self.reports.last()
+    }
+
+    /// Finishes a write's snapshot, if it has one. Only one with a commit is of interest.
+    pub(super) fn finish_snapshot(&mut self, write: WriteId, outcome: &Outcome) {
+        if let (Some(snapshot), Outcome::Pushed(_)) = (self.snapshots.remove(&write), outcome) {
+            let end = snapshot.end(outcome);
+            self.reports.push(Report::new(snapshot, end));
+        }
     }
 }
 
-/// Returns whether a change was not written, unless the prune mode or a later change asked for that.
-pub(super) fn is_lost(report: &ChangeReport) -> bool {
-    matches!(&report.state, ChangeState::NotWritten { cause, .. } if **cause != retained() && *cause != replaced())
-}
-
-fn objects_of(write: Option<&PendingWrite>) -> BTreeSet<&ResourceId> {
-    write.into_iter().flat_map(|it| &it.objects).collect()
+/// A snapshot shows the first of its refusals, with the object.
+fn snapshot_result(refusal: Option<&Refusal>) -> Arc<ObjectResult> {
+    let mut refused = Vec::from_iter(refusal.cloned());
+    for refusal in &mut refused {
+        let file = refusal.at.take().map(|at| format!("{}: ", at.path));
+        let object = refusal.object.as_ref().map(|id| format!("{id}: "));
+        let start = String::from_iter(object.into_iter().chain(file));
+        refusal.message.insert_str(0, &start);
+    }
+    Arc::new(ObjectResult {
+        is_written: true,
+        refused,
+        ..ObjectResult::default()
+    })
 }
 
 pub(super) fn replaced() -> Arc<Cause> {
@@ -559,37 +540,4 @@ pub(super) fn replaced() -> Arc<Cause> {
         remedy: "see the object's later changes".to_owned(),
         ..Default::default()
     })
-}
-
-fn retained() -> Cause {
-    Cause {
-        reason: "PruneNever".to_owned(),
-        message: "the prune mode keeps the document of the deleted object".to_owned(),
-        remedy: "remove the document in Git".to_owned(),
-        ..Default::default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_values_of_a_partly_written_edit_count_as_checked_only_if_the_rest_yields() {
-        let is_checked = |yields_to: Option<CommitId>| {
-            let cause = Cause {
-                yields_to,
-                ..Cause::default()
-            };
-            let plan = Plan {
-                is_written: true,
-                is_without_secrets: true,
-                cause: Some(Arc::new(cause)),
-                ..Plan::default()
-            };
-            plan.has_checked_all_values()
-        };
-        assert!(is_checked(Some(CommitId::new("a".repeat(40)).unwrap())));
-        assert!(!is_checked(None));
-    }
 }

@@ -1,154 +1,191 @@
-//! Adds to the report of an edit what its editor needs: its values, whether a later commit has added its object, and
-//! what its applier has made of its commit.
+//! Gives the ledger its inputs: edits with the results of their plans, later writes, and the progress of commits.
 
-use model::{ApplierOwner, Edit, RefusalCode, TargetKey};
-use status_store::change_log::{Progress, Rollout, Row};
-use status_store::{AddedDocuments, ChangeReport, ChangeState, ChangeSubject, LaterWrite};
+use std::sync::Arc;
 
-use super::changes::Report;
-use super::edit_values::{Trust, Values};
-use super::{BranchState, PendingWrite};
-use crate::message::TargetConfig;
+use model::{
+    Change, Delivery, DesiredObject, Edit, Millis, ResourceId, Selector, Snapshot, TargetKey,
+    Writer,
+};
+use status_store::ledger::{Ledger, Write};
+
+use crate::message::{BranchMessage, Event};
+use crate::state::{BranchState, PendingWrite};
+
+/// What an event has brought for the ledger, besides its changes. It waits for the end of the step.
+#[derive(Default)]
+pub(in crate::state) struct Arrivals {
+    writes: Vec<Arrival>,
+    /// A target that was not configured before.
+    target: Option<TargetKey>,
+}
+
+/// The owned form of a [`Write`].
+struct Arrival {
+    target: TargetKey,
+    object: ResourceId,
+    resource_version: u64,
+    state: Option<Arc<DesiredObject>>,
+    edit: Option<Arc<Edit>>,
+    is_by_person: bool,
+}
+
+impl Arrival {
+    fn of_change(delivery: &Delivery, at: Millis) -> Self {
+        let edit = match &delivery.change {
+            Change::Upsert { object, .. } => Some(object),
+            Change::Remove { .. } => None,
+        };
+        Self {
+            target: delivery.target.clone(),
+            object: delivery.object_id().clone(),
+            resource_version: delivery.change.resource_version().parse().unwrap_or(at),
+            state: edit.map(|edit| Arc::clone(edit.object())),
+            edit: edit.cloned(),
+            is_by_person: match delivery.writer {
+                Writer::User | Writer::Paused => true,
+                Writer::Applier => false,
+                _ => delivery.author.is_person(),
+            },
+        }
+    }
+
+    /// A state that no change has brought is from a controller, or from a time without a watch.
+    fn of_state(target: &TargetKey, state: &Arc<DesiredObject>) -> Option<Self> {
+        Some(Self {
+            target: target.clone(),
+            object: state.id().clone(),
+            resource_version: state.resource_version().parse().ok()?,
+            state: Some(Arc::clone(state)),
+            edit: None,
+            is_by_person: false,
+        })
+    }
+}
 
 impl BranchState {
-    /// Returns the reports about changes since the last call, in order.
-    pub fn take_change_reports(&mut self) -> Vec<ChangeReport> {
+    /// Returns the ledger, so that the shell can give it its key and publish it.
+    pub fn ledger(&mut self) -> &mut Ledger {
+        &mut self.ledger
+    }
+
+    pub(in crate::state) fn arrivals(&self, event: &Event) -> Arrivals {
+        let mut arrivals = Arrivals::default();
+        let writes = &mut arrivals.writes;
+        match event {
+            Event::Recovered { deliveries, .. } => {
+                let changes = deliveries.iter();
+                writes.extend(changes.map(|it| Arrival::of_change(&it.delivery, it.arrived)));
+            }
+            Event::Received { arrived, message } => match message {
+                BranchMessage::Deliver(it) => {
+                    writes.push(Arrival::of_change(&it.delivery, arrived.wall));
+                }
+                BranchMessage::State(it) => {
+                    let state = it.object.as_ref();
+                    writes.extend(state.and_then(|state| Arrival::of_state(&it.target, state)));
+                }
+                BranchMessage::Snapshot(snapshot) => *writes = self.states_in(snapshot),
+                BranchMessage::ConfigureTarget(config) => {
+                    let is_new = self.read_config(&config.key, |_| Some(())).is_none();
+                    arrivals.target = is_new.then(|| config.key.clone());
+                }
+                _ => {}
+            },
+            _ => {}
+        }
+        arrivals
+    }
+
+    /// Returns what a snapshot shows of the objects that have entries.
+    fn states_in(&self, snapshot: &Snapshot) -> Vec<Arrival> {
+        let mut unlisted = self.ledger.objects_of(&snapshot.target);
+        let listed = snapshot
+            .objects
+            .iter()
+            .filter(|it| unlisted.remove(it.id()));
+        let mut states =
+            Vec::from_iter(listed.filter_map(|it| Arrival::of_state(&snapshot.target, it)));
+
+        // An object may only have left a selector.
+        let lists_all = snapshot.collection.selector == Selector::everything();
+        let version = snapshot.resource_version.parse().ok();
+        if let Some(resource_version) = version.filter(|_| lists_all) {
+            unlisted.retain(|id| snapshot.collection.holds(id) && !snapshot.protected.contains(id));
+            states.extend(unlisted.into_iter().map(|id| Arrival {
+                target: snapshot.target.clone(),
+                object: id.clone(),
+                resource_version,
+                state: None,
+                edit: None,
+                is_by_person: false,
+            }));
+        }
+        states
+    }
+
+    /// Brings the ledger up to date with this step.
+    pub(in crate::state) fn update_ledger(&mut self, arrivals: Arrivals) {
+        if let Some(target) = &arrivals.target {
+            self.ledger.add_target(target);
+            self.changes.report_again(target);
+        }
         if let Some(outage) = self.retry.as_ref().filter(|retry| retry.is_outage()) {
             self.changes.note_failing_push(|| outage.cause());
         }
+        self.record_reports();
 
-        // After a start during a Git outage, an unresolved push holds the settings back, and editors still need their rows.
-        let config = |target: &TargetKey| {
-            let configured = self.targets.get(target).map(|state| &*state.config);
-            self.recovery.held_config(target).or(configured)
-        };
-        // `may_name_secrets` is a risk, not a permission: a field name may contain a secret. Such names are masked,
-        // also if the target is gone.
-        let taken = self
-            .changes
-            .take_reports(|target| config(target).is_none_or(|it| it.may_name_secrets()));
-
-        taken.into_iter().map(|it| complete(it, config)).collect()
+        for arrival in arrivals.writes {
+            // In a mirror, only Git's side of a change is of interest.
+            let target = self.targets.get(&arrival.target);
+            if target.is_none_or(crate::state::TargetState::is_compared) {
+                self.ledger.note_write(Write {
+                    target: &arrival.target,
+                    object: &arrival.object,
+                    resource_version: arrival.resource_version,
+                    state: arrival.state.as_deref(),
+                    edit: arrival.edit.as_deref(),
+                    is_by_person: arrival.is_by_person,
+                });
+            }
+        }
+        self.record_rollouts();
     }
 
-    /// Returns the writes of everybody since the last call, in order, for the targets that report edits.
-    pub fn take_writes(&mut self) -> Vec<LaterWrite> {
-        let mut writes = self.changes.take_writes();
-        let config = |it: &LaterWrite| self.targets.get(&it.target).map(|state| &state.config);
-        writes.retain(|it| config(it).is_none_or(|config| config.capture.edits_only));
-        writes
-    }
-
-    pub(super) fn note_added_documents(&mut self, pushed: &PendingWrite) {
-        if !pushed.added.is_empty() {
-            self.added_documents.push(AddedDocuments {
-                target: pushed.target.key.clone(),
-                commit: pushed.commit.clone(),
-                objects: pushed.added.clone(),
-            });
+    pub(in crate::state) fn record_reports(&mut self) {
+        for report in std::mem::take(&mut self.changes.reports) {
+            // After a start during a Git outage, an unresolved push holds the settings back, and editors still need their rows.
+            let configured = self.targets.get(report.target()).map(|it| &*it.config);
+            let config = self.recovery.held_config(report.target()).or(configured);
+            report.record(&mut self.ledger, config);
         }
     }
 
-    /// Returns the new documents that were pushed since the last call.
-    pub fn take_added_documents(&mut self) -> Vec<AddedDocuments> {
-        std::mem::take(&mut self.added_documents)
-    }
-
-    /// Returns a number that grows whenever the branch or an applier may have moved.
-    pub fn progress_count(&self) -> u64 {
-        self.applies.progress_count()
-    }
-}
-
-impl Progress for BranchState {
-    fn tip_with(&self, row: &Row) -> Option<u64> {
-        self.targets.get(&row.report.target)?;
-        self.applies.tip_with(row.commit()?, row.proposal.is_some())
-    }
-
-    fn rollout(&self, row: &Row, tip: u64) -> Option<Rollout> {
-        let report = &row.report;
-        let ChangeSubject::Object(id, _) = &report.subject else {
-            return None;
-        };
-        let owner = match &report.applier {
-            Some(owner) => owner,
-            None => self
-                .applies
-                .applier_with(&report.target, id, &report.served.kind)?,
-        };
-        self.applies.rollout(&report.target, owner, tip)
-    }
-}
-
-/// Adds the values of an edit, so that its editor can undo or repeat it. A report keeps its `edit` part only with
-/// `capture: Edits`.
-fn complete<'a>(
-    Report {
-        mut report,
-        edit,
-        is_checked,
-        may_restore,
-    }: Report,
-    config: impl Fn(&TargetKey) -> Option<&'a TargetConfig>,
-) -> ChangeReport {
-    let config = config(&report.target).filter(|config| config.capture.edits_only);
-    let (Some(config), Some(details), ChangeSubject::Object(id, _)) =
-        (config, &mut report.edit, &report.subject)
-    else {
-        report.edit = None;
-        return report;
-    };
-    details.is_unrelated = config
-        .applications()
-        .is_some_and(|all| !all.concerns(id, report.applier.as_ref()));
-
-    let secret_reasons = [
-        RefusalCode::PasswordWithheld,
-        RefusalCode::SubstitutedSecret,
-    ];
-    let has_no_values = match &report.state {
-        ChangeState::NotWritten { cause, .. } => secret_reasons
-            .iter()
-            .any(|code| code.as_str() == cause.reason),
-        ChangeState::Ignored => true,
-        ChangeState::Pending | ChangeState::Pushed(_) | ChangeState::Unchanged => false,
-    };
-    let Some(edit) =
-        edit.filter(|it| !it.is_sensitive() && !details.is_unrelated && !has_no_values)
-    else {
-        return report;
-    };
-
-    let is_pending = report.state == ChangeState::Pending;
-    let trust = match (is_checked, may_have_secrets(config, &edit)) {
-        (true, _) => Trust::All,
-        // She may have pasted a secret, which only the plan finds.
-        (false, _) if is_pending && config.may_name_secrets() => Trust::NoText,
-        // The old object lacks a secret that an earlier edit has replaced, so it cannot show that this one repeats it.
-        (false, true) if may_restore => Trust::NoText,
-        (false, true) => Trust::NewText,
-        (false, false) => Trust::All,
-    };
-    let values = Values::of(&edit, &report.fields, trust);
-    (details.values, details.has_all_fields) = values.kept();
-    if !is_pending {
-        details.diff = values.diff();
-    }
-    report
-}
-
-/// Only an applier's mark shows that an object is neither a chart's output nor has substituted values.
-fn may_have_secrets(config: &TargetConfig, edit: &Edit) -> bool {
-    match (edit.applier(), config.applications()) {
-        _ if edit.other_applier().is_some() => true,
-        (Some(flux @ ApplierOwner::Flux { .. }), Some(all)) if all.are_known => {
-            all.substituting.contains(flux)
+    /// Gives a pushed commit to the earlier changes of the objects whose documents it adds.
+    pub(in crate::state) fn note_added_documents(&mut self, pushed: &PendingWrite) {
+        for object in &pushed.added {
+            self.record_reports();
+            self.ledger
+                .note_new_document(&pushed.target.key, object, &pushed.commit);
         }
-        // Only a plugin or a chart can bring a value that is not in Git.
-        (Some(argocd @ ApplierOwner::ArgoCd { .. }), all) => {
-            !all.is_some_and(|all| all.with_plain_sources.contains(argocd))
-        }
-        _ => config.may_name_secrets(),
+    }
+
+    fn record_rollouts(&mut self) {
+        let progress = self.applies.progress_count();
+        let has_moved = std::mem::replace(&mut self.recorded_progress, progress) != progress;
+        let (targets, applies) = (&self.targets, &self.applies);
+        self.ledger.note_rollouts(has_moved, |entry, commit| {
+            let target = &entry.id.target;
+            let (Some(_), Some(object)) = (targets.get(target), entry.id.object()) else {
+                return;
+            };
+            let find_tip = || applies.tip_with(&commit.id, commit.proposal.is_some());
+            commit.tip = commit.tip.or_else(find_tip);
+
+            let in_inventory = || applies.applier_with(target, object, &entry.served.kind);
+            if let Some((owner, tip)) = entry.applier.as_ref().or_else(in_inventory).zip(commit.tip)
+            {
+                commit.rollout = applies.rollout(target, owner, tip).or(commit.rollout);
+            }
+        });
     }
 }

@@ -6,39 +6,62 @@ use manifests::text_check::{TextCheck, all_text, passwords};
 use model::fields::MIN_SECRET_LENGTH;
 use model::{Edit, FieldPath};
 use serde_json::{Value, json};
-use status_store::{EditedValue, Kept};
+use status_store::ledger::{Digests, FieldEdit, Held, Kept, Mask, Tracking};
 
 const MAX_DIFF_BYTES: usize = 8 << 10;
-/// The limits for the values of one edit.
+/// How many fields a diff shows.
+const MAX_DIFF_FIELDS: usize = 10;
+/// The limit for the values of one edit.
 const MAX_VALUE_BYTES: usize = 32 << 10;
-const MAX_FIELDS: usize = 100;
 const HIDDEN: &str = "(hidden)";
 const ELLIPSIS: char = '…';
 
-/// Which texts are known to have no secret that an applier has filled in. A credential is never kept.
+/// Which texts of a field are known to have no secret that an applier has filled in. A credential is never kept.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trust {
     All,
-    /// The new ones, apart from what they repeat of the old object.
+    /// The new one, apart from what it repeats of the old object.
     NewText,
-    NoText,
+    NoText(Mask),
+}
+
+/// Gives the fields of an edit the digests of their values, and nothing that a view could show.
+pub(super) fn conceal(
+    edit: &Edit,
+    paths: &[FieldPath],
+    fields: &mut [FieldEdit],
+    digests: Digests<'_>,
+) {
+    let after = edit.value_with_withheld();
+    let masked = |value: &Value| Held::masked(value, Mask::MayBeSecret, digests);
+    for (field, path) in fields.iter_mut().zip(paths) {
+        field.old = old_value(edit, path, masked);
+        field.new = path.get(&after).map_or(Held::of(Kept::Absent), masked);
+    }
+}
+
+fn old_value(edit: &Edit, path: &FieldPath, hold: impl FnOnce(&Value) -> Held) -> Held {
+    match edit.old_value(path) {
+        Some(old) => hold(old),
+        None if edit.adds(path) => Held::of(Kept::Absent),
+        None => Held::UNKNOWN,
+    }
 }
 
 /// The states around an edit.
 pub(super) struct Values<'e> {
     edit: &'e Edit,
-    /// The first of its fields, in the same order and possibly masked.
-    names: &'e [String],
-    trust: Trust,
+    /// One for each of its first fields.
+    trusts: Vec<Trust>,
     after: Value,
     check: TextCheck,
     credentials: Vec<String>,
-    /// The text of the old object, unless that is trusted.
+    /// The text of the old object, unless all of it is trusted.
     old_text: String,
 }
 
 impl<'e> Values<'e> {
-    pub(super) fn of(edit: &'e Edit, names: &'e [String], trust: Trust) -> Self {
+    pub(super) fn of(edit: &'e Edit, trusts: Vec<Trust>) -> Self {
         let (before, after) = (
             Value::from(edit.before().value()),
             edit.value_with_withheld(),
@@ -51,22 +74,21 @@ impl<'e> Values<'e> {
             }
         }
         Self {
-            old_text: match trust {
-                Trust::All => String::new(),
-                Trust::NewText | Trust::NoText => all_text(&before),
+            old_text: match trusts.iter().all(|trust| *trust == Trust::All) {
+                true => String::new(),
+                false => all_text(&before),
             },
             edit,
-            names,
-            trust,
+            trusts,
             after,
             check,
             credentials,
         }
     }
 
-    fn fields(&self) -> impl Iterator<Item = &'e FieldPath> {
-        let fields = self.edit.changed_fields().unwrap_or_default().iter();
-        fields.filter(|field| **field != FieldPath::default())
+    fn paths(&self) -> impl Iterator<Item = (&'e FieldPath, Trust)> {
+        let paths = self.edit.changed_fields().unwrap_or_default().iter();
+        paths.zip(self.trusts.iter().copied())
     }
 
     fn old_runs(&self) -> HashSet<&[u8]> {
@@ -77,78 +99,76 @@ impl<'e> Values<'e> {
         self.check.is_secret_in(text) || self.credentials.iter().any(|it| text.contains(it))
     }
 
-    /// Returns the fields whose names may be kept, and whether those are all.
-    pub(super) fn kept(&self) -> (Vec<EditedValue>, bool) {
+    /// Gives the edit's fields their values. Returns whether a view may list them all, if only as masked.
+    pub(super) fn keep(&self, fields: &mut [FieldEdit], digests: Digests<'_>) -> bool {
         let (old_runs, mut room) = (self.old_runs(), MAX_VALUE_BYTES);
-        let mut keep = |field: &FieldPath, value: &Value, is_old: bool| {
+        let mut hold = |path: &FieldPath, trust: Trust, value: &Value, is_old: bool| {
             let text = all_text(value);
             let repeats_old = || {
                 let mut runs = text.as_bytes().windows(MIN_SECRET_LENGTH);
                 runs.any(|run| old_runs.contains(run))
             };
-            let is_trusted = match self.trust {
-                Trust::All => true,
-                _ if is_public(field, value) => true,
-                Trust::NewText => !is_old && !repeats_old(),
-                Trust::NoText => false,
+            let mask = match trust {
+                _ if self.has_credential(&text) => Some(Mask::Credential),
+                Trust::NoText(why) if !is_public(path, value) => Some(why),
+                Trust::NewText if !is_public(path, value) && (is_old || repeats_old()) => {
+                    Some(Mask::MayBeSecret)
+                }
+                _ => (text.len() > room).then_some(Mask::TooLarge),
             };
-            if !is_trusted || text.len() > room || self.has_credential(&text) {
-                return Kept::Masked;
+            if let Some(why) = mask {
+                return Held::masked(value, why, digests);
             }
             room -= text.len();
-            Kept::Value(value.clone())
+            Held::of(Kept::Value(value.clone()))
         };
 
-        let (mut values, mut has_all) = (Vec::new(), true);
-        for (position, field) in self.fields().enumerate() {
-            // It goes into the commit's message, so the applier's removal of it takes nothing back.
-            if Some(field) == self.edit.change_cause_field() {
+        let mut has_all = true;
+        for (field, (path, trust)) in fields.iter_mut().zip(self.paths()) {
+            if field.tracking == Tracking::Ignored {
                 continue;
             }
-            let name = field.to_string();
-            let is_named = match self.names.get(position) {
-                Some(shown) => *shown == name,
-                None => self.trust == Trust::All && position < MAX_FIELDS,
-            };
-            if !is_named || self.has_credential(&name) {
-                has_all = false;
+            if self.has_credential(field.name.as_str()) {
+                field.mask_name(|name| self.check.mask(name), digests);
+            }
+            field.has_values =
+                field.name.path().is_some() && !self.has_credential(field.name.as_str());
+            has_all &= field.has_values;
+            if !field.has_values {
+                conceal(
+                    self.edit,
+                    std::slice::from_ref(path),
+                    std::slice::from_mut(field),
+                    digests,
+                );
                 continue;
             }
-            let old = match self.edit.old_value(field) {
-                Some(old) => keep(field, old, true),
-                None if self.edit.adds(field) => Kept::Absent,
-                None => Kept::Masked,
-            };
-            let new = field.get(&self.after);
-            values.push(EditedValue {
-                field: field.clone(),
-                place: self.edit.place_of(field),
-                old,
-                new: new.map_or(Kept::Absent, |new| keep(field, new, false)),
-            });
+            field.place = self.edit.place_of(path);
+            field.old = old_value(self.edit, path, |old| hold(path, trust, old, true));
+            let new = path.get(&self.after);
+            field.new = new.map_or(Held::of(Kept::Absent), |new| hold(path, trust, new, false));
         }
-        (values, has_all)
+        has_all
     }
 
     /// Returns the changed lines below the name of each field. Old lines that are not trusted are left out, and what
     /// the new ones repeat of them is hidden. If no text is trusted, all lines are.
-    pub(super) fn diff(&self) -> String {
+    pub(super) fn diff(&self, fields: &[FieldEdit]) -> String {
         let (old_runs, mut text) = (self.old_runs(), String::new());
-        for (field, name) in self.fields().zip(self.names) {
-            let values = [self.edit.old_value(field), field.get(&self.after)];
+        for ((path, trust), field) in self.paths().zip(fields).take(MAX_DIFF_FIELDS) {
+            let values = [self.edit.old_value(path), path.get(&self.after)];
             let hides_old =
-                self.trust != Trust::All && !values.iter().flatten().all(|it| is_public(field, it));
-            let name = if self.has_credential(name) {
-                HIDDEN
-            } else {
-                name
+                trust != Trust::All && !values.iter().flatten().all(|it| is_public(path, it));
+            let name = match self.has_credential(field.name.as_str()) {
+                true => HIDDEN,
+                false => field.name.as_str(),
             };
             text += &format!("{name}\n");
 
             // The check finds where a credential begins, but not how many lines it has.
             let mut present = values.iter().flatten();
             let has_credential = present.any(|it| self.has_credential(&all_text(it)));
-            if has_credential || (hides_old && self.trust == Trust::NoText) {
+            if has_credential || (hides_old && matches!(trust, Trust::NoText(_))) {
                 for (sign, _) in ['-', '+'].iter().zip(values).filter(|it| it.1.is_some()) {
                     text += &format!("{sign} {HIDDEN}\n");
                 }
@@ -227,7 +247,7 @@ mod tests {
 
     use super::*;
 
-    fn edit(old: Value, new: Value) -> (Edit, Vec<String>) {
+    fn edit(old: Value, new: Value) -> (Edit, Vec<FieldEdit>) {
         let served = Arc::new(ServedType {
             type_id: TypeId::new("", "configmaps"),
             version: "v1".to_owned(),
@@ -241,28 +261,26 @@ mod tests {
             model::sanitize::sanitize(&live).unwrap()
         });
         let edit = Edit::between(&old, &new);
-        let names = Vec::from_iter(
-            edit.changed_fields()
-                .unwrap()
-                .iter()
-                .map(ToString::to_string),
-        );
-        (edit, names)
+        let paths = edit.changed_fields().unwrap().iter();
+        let fields = paths.map(|path| FieldEdit::new(path.into())).collect();
+        (edit, fields)
     }
 
+    const NO_TEXT: Trust = Trust::NoText(Mask::NotChecked);
+
     fn diff_of(old: Value, new: Value, may_have_secrets: bool) -> String {
-        let (edit, names) = edit(old, new);
+        let (edit, fields) = edit(old, new);
         let trust = if may_have_secrets {
             Trust::NewText
         } else {
             Trust::All
         };
-        Values::of(&edit, &names, trust).diff()
+        Values::of(&edit, vec![trust; fields.len()]).diff(&fields)
     }
 
     #[test]
     fn a_value_is_kept_only_if_it_cannot_be_secret() {
-        let (edit, names) = edit(
+        let (edit, mut fields) = edit(
             json!({"DB_PASSWORD": "q7Lm2-example-Vx9", "a": "one:kettle/orchard", "b": "red"}),
             json!({"DB_PASSWORD": "z8Kp4-example-Wy1", "a": "two:kettle/orchard", "b": "blue", "c": "new"}),
         );
@@ -272,15 +290,17 @@ mod tests {
                 "* *, one:kettle/orchard two:kettle/orchard, red blue, - new",
             ),
             (Trust::NewText, "* *, * *, * blue, - new"),
-            (Trust::NoText, "* *, * *, * *, - *"),
+            (NO_TEXT, "* *, * *, * *, - *"),
         ] {
-            let (values, has_all_fields) = Values::of(&edit, &names, trust).kept();
-            let shown = |kept: &Kept| match kept {
+            let ledger = status_store::ledger::Ledger::default();
+            let values = Values::of(&edit, vec![trust; fields.len()]);
+            let has_all_fields = values.keep(&mut fields, ledger.digests(edit.id()));
+            let shown = |held: &Held| match &held.shown {
                 Kept::Absent => "-".to_owned(),
                 Kept::Value(value) => value.as_str().unwrap().to_owned(),
-                Kept::Masked => "*".to_owned(),
+                Kept::Masked(_) => "*".to_owned(),
             };
-            let all = values
+            let all = fields
                 .iter()
                 .map(|it| format!("{} {}", shown(&it.old), shown(&it.new)));
             assert_eq!(
@@ -302,8 +322,8 @@ mod tests {
 
     #[test]
     fn without_trust_a_diff_has_no_text() {
-        let (edit, names) = edit(json!({"a": "other"}), json!({"a": "kettle/orchard"}));
-        let diff = Values::of(&edit, &names, Trust::NoText).diff();
+        let (edit, fields) = edit(json!({"a": "other"}), json!({"a": "kettle/orchard"}));
+        let diff = Values::of(&edit, vec![NO_TEXT]).diff(&fields);
         assert_eq!(diff, ".data.a\n- (hidden)\n+ (hidden)\n");
     }
 

@@ -57,7 +57,7 @@ impl BranchState {
         } else {
             let prune = self.targets.config(key).map(|it| it.prune);
             self.changes.note_replay(
-                &before.numbers,
+                &before,
                 &replay,
                 prune.is_none_or(|it| it == manifests::PruneMode::Never),
             );

@@ -178,6 +178,7 @@ fn a_refusal_under_outdated_settings_requests_a_resync() {
         remedy: "configure it".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     };
     let outcome = CycleOutcome {
         drafts: vec![DraftOutcome {

@@ -2,7 +2,7 @@
 
 use model::RefusalCode;
 use proptest::test_runner::RngSeed;
-use status_store::{ChangeReport, ChangeState, ChangeSubject};
+use status_store::ledger::{ChangeState, ChangeSubject, EditId, Topic, Update};
 
 use super::refused_folder::{issues, removal};
 use super::*;
@@ -14,9 +14,9 @@ pub(super) struct Reports {
     /// The changes in the journal.
     open: BTreeMap<DeliveryNumber, (ResourceId, String)>,
     /// The last report with each id, of the running process.
-    last: BTreeMap<u64, ChangeReport>,
+    last: BTreeMap<EditId, Update>,
     /// The outcomes of changes, of all processes.
-    outcomes: Vec<ChangeReport>,
+    outcomes: Vec<Update>,
 }
 
 impl Reports {
@@ -41,17 +41,21 @@ impl Reports {
                 settled.extend(numbers.filter_map(|number| self.open.remove(&number)));
             }
         }
-        for report in state.take_change_reports() {
-            let before = self.last.insert(report.id, report.clone());
-            assert!(
-                before.is_none_or(|it| it.state == ChangeState::Pending),
-                "a second outcome: {report:?}"
-            );
-            if let (ChangeSubject::Object(id, _), false) =
-                (&report.subject, report.state == ChangeState::Pending)
+        for update in state.ledger().take_updates() {
+            if update
+                .topics
+                .is_disjoint(&[Topic::Reported, Topic::Ignored].into())
             {
-                ended.push((id.clone(), report.resource_version.clone()));
-                self.outcomes.push(report);
+                continue;
+            }
+            let before = self.last.insert(update.entry.id.clone(), update.clone());
+            assert!(
+                before.is_none_or(|it| !has_ended(&it)),
+                "a second outcome: {update:?}"
+            );
+            if let Some(id) = update.entry.id.object().filter(|_| has_ended(&update)) {
+                ended.push((id.clone(), update.entry.resource_version.clone()));
+                self.outcomes.push(update);
             }
         }
         settled.sort();
@@ -62,19 +66,21 @@ impl Reports {
 
     /// Returns the state of the change with this resourceVersion, or the reason why it is not written.
     pub(super) fn shown(&self, version: u64) -> &str {
-        let mut reports = self.last.values();
-        match &reports
-            .rfind(|it| it.resource_version == version.to_string())
-            .unwrap()
-            .state
-        {
+        let mut updates = self.last.values();
+        let update = updates.rfind(|it| it.entry.resource_version == version.to_string());
+        let update = update.unwrap();
+        match update.entry.state() {
+            _ if update.topics.contains(&Topic::Ignored) => "Ignored",
             ChangeState::Pending => "Pending",
             ChangeState::Pushed(_) => "Pushed",
             ChangeState::Unchanged => "Unchanged",
-            ChangeState::NotWritten { cause, .. } => &cause.reason,
-            ChangeState::Ignored => "Ignored",
+            ChangeState::NotWritten { .. } => &update.entry.cause().unwrap().reason,
         }
     }
+}
+
+fn has_ended(update: &Update) -> bool {
+    update.topics.contains(&Topic::Ignored) || !update.entry.is_pending()
 }
 
 pub(super) fn refusal(code: RefusalCode, id: &ResourceId) -> model::Refusal {
@@ -98,9 +104,7 @@ pub(super) fn suspension(suspended: bool) -> BranchMessage {
 fn a_change_waits_with_a_reason_from_the_second_failure_on() {
     let reasons = |sim: &Simulation| {
         let reports = sim.reports.last.values();
-        Vec::from_iter(
-            reports.map(|report| report.held_by.as_ref().map(|cause| cause.reason.clone())),
-        )
+        Vec::from_iter(reports.map(|report| report.entry.cause().map(|cause| cause.reason.clone())))
     };
     let failing = Some("PushFailing".to_owned());
     let mut sim = Simulation::new();
@@ -198,6 +202,7 @@ fn end_cycle(sim: &mut Simulation, end: End, is_broken: bool) {
         id: it.id,
         write: None,
         refusals: issues(),
+        of_fields: Default::default(),
     }));
     outcome.folders.push(FolderScan {
         unmarked: Vec::new(),
@@ -280,12 +285,14 @@ proptest! {
             end_cycle(&mut sim, End::Works, false);
         }
         prop_assert_eq!(sim.reports.outcomes.len() as u64, sim.accepted.0);
-        prop_assert!(sim.reports.last.values().all(|it| it.state != ChangeState::Pending));
+        prop_assert!(sim.reports.last.values().all(has_ended));
 
-        for report in &sim.reports.outcomes {
-            let ChangeSubject::Object(id, Operation::Update) = &report.subject else { continue };
-            let (name, object) = (id.name.as_str(), format!("{} {id}", report.target.name));
-            let is_true = match &report.state {
+        for update in &sim.reports.outcomes {
+            let report = &update.entry;
+            let ChangeSubject::Object(id, Operation::Update) = &report.id.subject else { continue };
+            let (name, object) = (id.name.as_str(), format!("{} {id}", report.id.target.name));
+            let is_true = match &report.state() {
+                _ if update.topics.contains(&Topic::Ignored) => sim.kills > 0,
                 ChangeState::Pushed(commit) => {
                     let (.., objects) = sim.remote.iter().find(|it| it.0 == *commit).unwrap();
                     // A deletion in the same window leaves no version.
@@ -294,7 +301,6 @@ proptest! {
                 }
                 ChangeState::Unchanged => name == "unchanged",
                 ChangeState::NotWritten { .. } => is_disturbed || ["refused", "omitted"].contains(&name),
-                ChangeState::Ignored => sim.kills > 0,
                 ChangeState::Pending => false,
             };
             prop_assert!(is_true, "{:?}", report);

@@ -183,6 +183,7 @@ impl Host {
             };
         for write in &request.pending {
             outcome.replayed.push(Replay {
+                of_fields: Default::default(),
                 id: write.id,
                 write: plan(PendingWrite::clone(write)),
                 refusals: Vec::new(),

@@ -30,6 +30,7 @@ pub(super) fn issues() -> Vec<model::Refusal> {
         remedy: "fix it".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }]
 }
 
@@ -43,6 +44,7 @@ impl Simulation {
             result: DraftResult::FolderRefused(issues()),
         });
         let replayed = request.pending.iter().map(|write| Replay {
+            of_fields: Default::default(),
             id: write.id,
             write: None,
             refusals: issues(),

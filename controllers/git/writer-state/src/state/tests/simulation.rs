@@ -313,6 +313,7 @@ impl Simulation {
         });
         let saves = saves.collect();
         self.sent.push(Sent {
+            windows: Vec::new(),
             commit: last.commit.clone(),
             on: self.tip(),
             numbers,
@@ -387,6 +388,7 @@ pub(super) fn made(draft: &Draft, kills: u64) -> PendingWrite {
         ..DecidedActions::default()
     };
     PendingWrite {
+        results: Arc::default(),
         window: None,
         was_fresh: false,
         added: std::collections::BTreeSet::new(),

@@ -1,8 +1,8 @@
 //! The entries that the branch writer makes itself, with their wording.
 
 use model::{
-    Actor, Author, Change, Delivery, Gap, Now, Operation, Refusal, RefusalCode, RefusalScope,
-    ResourceId,
+    Actor, Author, Change, Delivery, Edit, FieldName, Gap, Now, Operation, Refusal, RefusalCode,
+    RefusalScope, ResourceId,
 };
 use planning::status::NAMED_FIELDS;
 use status_store::{Unwritten, UnwrittenKind};
@@ -38,21 +38,31 @@ pub(crate) fn observed(
 }
 
 /// Returns the first fields that a change is restricted to.
-pub fn field_names(change: &Change) -> Vec<String> {
+pub(crate) fn field_names(change: &Change) -> Vec<String> {
     let Change::Upsert { object, .. } = change else {
         return Vec::new();
     };
-    let mut fields = object.changed_fields().unwrap_or_default().to_vec();
-    if object.is_sensitive() && !fields.is_empty() {
-        model::fields::cut_secrets(&mut fields, object.served(), &object.value().into());
+    first_fields(
+        named_fields(object, NAMED_FIELDS + 1)
+            .into_iter()
+            .map(String::from),
+    )
+}
+
+/// Returns a name for each of the first fields of an edit, before the text check of a plan.
+pub fn named_fields(edit: &Edit, limit: usize) -> Vec<FieldName> {
+    let fields = edit.changed_fields().unwrap_or_default().iter();
+    let mut fields = Vec::from_iter(fields.take(limit).cloned());
+    if edit.is_sensitive() && !fields.is_empty() {
+        model::fields::cut_secrets(&mut fields, edit.served(), &edit.value().into());
     }
 
-    let mut names = first_fields(fields.iter().map(ToString::to_string));
+    let mut names = Vec::from_iter(fields.iter().map(FieldName::from));
     // The target knows only whether its own appliers substitute.
-    if object.other_applier().is_some() {
-        names
-            .iter_mut()
-            .for_each(manifests::text_check::mask_unchecked);
+    if edit.other_applier().is_some() {
+        for name in &mut names {
+            name.mask(manifests::text_check::mask_unchecked);
+        }
     }
     names
 }
@@ -81,6 +91,7 @@ pub(super) fn refusal(
         remedy: remedy.to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }
 

@@ -75,6 +75,8 @@ impl TargetState {
         note: Option<Unwritten>,
     ) -> bool {
         let id = change.object_id();
+        let mut note = note;
+        note.iter_mut().for_each(|it| it.refusal.fields.clear());
         let reason = note.as_ref().map(|note| (note.kind, note.refusal.code));
         let was_reported = note
             .as_ref()

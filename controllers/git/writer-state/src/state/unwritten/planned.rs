@@ -9,6 +9,7 @@ use status_store::{Unwritten, UnwrittenKind};
 use super::undone::{is_not_from_git, is_unwritten_edit};
 use super::{entries, is_planned};
 use crate::cycle::DraftPlan;
+use crate::results::ObjectResult;
 use crate::state::{Draft, DraftKind, TargetState};
 
 /// What a draft has added to the record.
@@ -34,6 +35,32 @@ impl Additions {
         Self {
             news: verdict.refused.values().cloned().collect(),
             ..Self::default()
+        }
+    }
+
+    /// Makes an object's result fit what the record knows of its earlier changes.
+    pub(in crate::state) fn amend(
+        &self,
+        id: &ResourceId,
+        verdict: &DraftPlan,
+        result: &mut ObjectResult,
+    ) {
+        if self.omission(verdict, id).is_none() {
+            result.omitted.clear();
+        }
+        if let Some(opaque) = self.opaque_edits.get(id) {
+            result.omitted.push(opaque.refusal.clone());
+            let names = opaque.fields.iter().map(|name| name.as_str().into());
+            result.differing.splice(..0, names);
+        }
+        if self.restored.contains(id) {
+            for refusals in [
+                &mut result.refused,
+                &mut result.omitted,
+                &mut result.of_fields,
+            ] {
+                refusals.retain(|refusal| refusal.code != RefusalCode::SuppliedByApplier);
+            }
         }
     }
 
@@ -68,8 +95,10 @@ impl Planned<'_> {
             None => entries::found(self.now, kind, refusal),
         };
         let details = &self.verdict.details;
-        if let Some(fields) = details.fields.get(self.id).or(details.edited.get(self.id)) {
+        if let Some(fields) = details.fields.get(self.id) {
             entry.fields.clone_from(fields);
+        } else if let Some(checked) = details.checked.get(self.id) {
+            entry.fields = entries::first_fields(checked.iter().map(|it| it.name.to_string()));
         }
         entry
     }
@@ -149,20 +178,27 @@ impl TargetState {
         let is_news = match (planned.change, &mut note) {
             (Some(change), note) => {
                 // The plan may name other fields too, and an earlier edit of those has its own reason.
-                let details = &planned.verdict.details;
-                let edited = details.edited.get(planned.id).cloned();
-                let mut edited = edited.unwrap_or_else(|| entries::field_names(&change.change));
-                // No comparison would find that these agree.
-                let written = details
-                    .in_values
-                    .get(planned.id)
-                    .map_or(&[][..], Vec::as_slice);
-                if !edited.iter().all(|name| written.contains(name)) {
-                    edited.retain(|name| !written.contains(name));
-                    // While this change waited for its chart, its note named all of its fields.
-                    let waited = |note: &Unwritten| super::is_note(note) && note.refusal.waits;
-                    self.end_noted_fields(planned.id, written, waited);
-                }
+                let result = planned
+                    .verdict
+                    .results(std::slice::from_ref(change))
+                    .0
+                    .remove(planned.id)
+                    .unwrap_or_default();
+                let paths = crate::state::applies::fields_of(&change.change);
+                let names = match result.checked.is_empty() {
+                    true => entries::field_names(&change.change),
+                    false => Vec::from_iter(result.checked.iter().map(|it| it.name.to_string())),
+                };
+                let (edited, written): (Vec<_>, Vec<_>) = (names.into_iter().zip(&paths))
+                    .partition(|(_, path)| result.refusal_of(path).is_some());
+                let edited = entries::first_fields(edited.into_iter().map(|it| it.0));
+                // While this change waited for its chart, its note named all of its fields.
+                let waited = |note: &Unwritten| super::is_note(note) && note.refusal.waits;
+                self.end_noted_fields(
+                    planned.id,
+                    &Vec::from_iter(written.into_iter().map(|it| it.0)),
+                    waited,
+                );
                 if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
                     note.fields = edited;
                 }

@@ -35,6 +35,8 @@ fn is_unplanned(entry: &Unwritten) -> bool {
 impl Record {
     /// Adds an entry, and returns whether it is news. One that is found again keeps its time and its author.
     pub(crate) fn insert(&mut self, mut entry: Unwritten) -> bool {
+        // The entry names them itself.
+        entry.refusal.fields.clear();
         let group = self
             .groups
             .entry((entry.kind, entry.refusal.code))

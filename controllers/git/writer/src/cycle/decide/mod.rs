@@ -109,6 +109,11 @@ impl Cycle<'_> {
             Err(CommitError::CycleError(error)) => return Err(error),
         };
         super::details::mask(&secrets, draft, &mut verdict);
+        let results = Arc::new(verdict.results(draft.entries()));
+        if let Some((write, pending)) = verdict.write.as_mut().zip(self.pending.last_mut()) {
+            write.results = results;
+            Arc::make_mut(pending).results = Arc::clone(&write.results);
+        }
         Ok(DraftResult::Classified(Box::new(verdict)))
     }
 

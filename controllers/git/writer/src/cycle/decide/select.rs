@@ -5,13 +5,13 @@ use std::sync::Arc;
 use manifests::{Intent, Outcome};
 use model::Change;
 use planning::{Doubt, HelmReport};
-use status_store::Cause;
 use writer_state::applier::Findings;
+use writer_state::results::excluded;
 
 use super::{SetAside, Subject};
 use crate::cycle::CycleError;
 use crate::cycle::compared::report_instead_of_writing;
-use crate::cycle::conflicts::leave_out_excluded;
+use crate::cycle::conflicts::{excluded_fields, leave_out_excluded};
 use crate::cycle::order::Cycle;
 use crate::cycle::plan::Task;
 use crate::cycle::shared::{SharedEdits, SnapshotReducer};
@@ -157,16 +157,16 @@ fn intents(draft: &Draft) -> Vec<Intent> {
 
 /// Takes out what the target has excluded since the draft was made.
 fn exclude(subject: &Subject<'_>, intents: &mut Vec<Intent>) -> SetAside {
-    let mut excluded = leave_out_excluded(intents, &subject.target.capture.exclude);
-    excluded.retain(|_| subject.draft.source() == WriteSource::Live);
-    let cause = || Cause {
-        reason: "Excluded".to_owned(),
-        message: "the GitTarget has excluded it since the change was made".to_owned(),
-        remedy: "change spec.exclude and repeat the edit, if it is wanted".to_owned(),
-        ..Default::default()
-    };
+    let exclusions = &subject.target.capture.exclude;
+    let mut fields = excluded_fields(intents, exclusions);
+    let mut objects = leave_out_excluded(intents, exclusions);
+    if subject.draft.source() != WriteSource::Live {
+        fields.clear();
+        objects.clear();
+    }
     SetAside {
-        left_out: excluded.into_iter().map(|id| (id, cause())).collect(),
+        left_out: objects.into_iter().map(|id| (id, excluded())).collect(),
+        excluded: fields,
         ..SetAside::default()
     }
 }

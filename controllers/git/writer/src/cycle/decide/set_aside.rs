@@ -19,6 +19,8 @@ pub(in crate::cycle) struct SetAside {
     pub(in crate::cycle) omitted: BTreeMap<ResourceId, Refusal>,
     /// The changes of a commit window that are not this target's to write.
     pub(in crate::cycle) left_out: BTreeMap<ResourceId, Cause>,
+    /// The edited fields that the target has excluded meanwhile.
+    pub(in crate::cycle) excluded: Vec<(ResourceId, model::FieldName)>,
     /// The new objects of a snapshot that belong to another target.
     pub(in crate::cycle) handed_over: Vec<(TargetKey, ResourceId)>,
     /// The fields whose values did not come from Git.
@@ -51,6 +53,7 @@ impl SetAside {
             refused,
             omitted,
             left_out,
+            excluded,
             handed_over,
             hidden_fields,
             stopped_removals,
@@ -63,6 +66,7 @@ impl SetAside {
         self.refused.extend(refused);
         self.omitted.extend(omitted);
         self.left_out.extend(left_out);
+        self.excluded.extend(excluded);
         self.handed_over.extend(handed_over);
         self.hidden_fields.extend(hidden_fields);
         self.stopped_removals.extend(stopped_removals);

@@ -64,7 +64,20 @@ impl Cycle<'_> {
         verdict.findings.refused_fields.extend(aside.hidden_fields);
 
         let details = &mut verdict.details;
+        // The report of the plan may be about other fields than a conflict.
+        let yielding = aside
+            .omitted
+            .keys()
+            .filter_map(|id| details.omitted.get(id));
+        (details.of_fields.refusals).extend(yielding.cloned());
+        details.of_fields.excluded = aside.excluded;
         details.omitted.extend(stopped);
+        if subject.draft.source() == crate::state::WriteSource::Live {
+            details
+                .of_fields
+                .refusals
+                .extend(aside.omitted.values().cloned());
+        }
         details.omitted.extend(aside.omitted);
         details.left_out.extend(aside.left_out);
         details.handed_over = aside.handed_over;

@@ -94,6 +94,7 @@ impl Cycle<'_> {
             types: draft.types(),
             commit,
             overwritten,
+            results: Arc::default(),
             bytes,
         };
         if let Some(projection) = &mut self.git.projection {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use model::{CommitId, PullRequestState};
-use status_store::change_log::{ProposalEvent, ProposalState};
+use status_store::ledger::{ProposalEvent, ProposalState};
 use writer_state::pull_request::{
     BranchUpdate, Commits, Refs, Situation, Step, verify_merged_head,
 };

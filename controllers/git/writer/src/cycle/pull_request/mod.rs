@@ -16,7 +16,7 @@ use std::sync::Arc;
 use model::{BranchName, CommitId};
 use pull_requests::Branches;
 use repository::Advertisement;
-use status_store::change_log::{ProposalEvent, ProposalState};
+use status_store::ledger::{ProposalEvent, ProposalState};
 use status_store::{BranchRecord, PublicationErrorKind, PullRequestFailure, PullRequestProgress};
 use writer_state::pull_request::{
     HostCall, Reading, Refs, Situation, Step, Waiting, before_update, follow_tip, next,

@@ -104,5 +104,6 @@ fn refusal(id: &ResourceId) -> Refusal {
         remedy: "merge the parent into the branch; then repeat a deletion, or an edit that the applier has reverted".to_owned(),
         waits: false,
         yields_to: None,
+        fields: Vec::new(),
     }
 }

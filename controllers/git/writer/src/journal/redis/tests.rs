@@ -100,6 +100,7 @@ impl Leader {
 
     fn send(&mut self, number: u64) -> Sent {
         let sent = Sent {
+            windows: Vec::new(),
             commit: CommitId::new(format!("{number:040}")).unwrap(),
             on: None,
             numbers: [DeliveryNumber(number)].into_iter().collect(),

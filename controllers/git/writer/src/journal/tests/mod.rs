@@ -112,6 +112,7 @@ fn settle(journal: &mut Journal, numbers: impl IntoIterator<Item = u64>) {
 
 fn send(journal: &mut Journal, commit: char, numbers: impl IntoIterator<Item = u64>) -> Sent {
     let sent = Sent {
+        windows: Vec::new(),
         commit: model::CommitId::new(commit.to_string().repeat(40)).unwrap(),
         on: None,
         saves: Vec::new(),

@@ -225,6 +225,7 @@ fn check(backend: &impl Backend, steps: Vec<Step>) {
             Step::Send | Step::Settle(_) if expected.0.is_empty() => {}
             Step::Send => {
                 let sent = Sent {
+                    windows: Vec::new(),
                     commit: model::CommitId::new(format!("{index:040}")).unwrap(),
                     on: None,
                     numbers: expected.0.keys().copied().collect(),

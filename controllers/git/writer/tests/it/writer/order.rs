@@ -282,6 +282,7 @@ fn an_unanswered_push_is_found_far_below_the_tip_although_the_store_is_lost() {
         journal.recover();
         accept_first(&mut journal);
         let sent = writer::journal::Sent {
+            windows: Vec::new(),
             commit: commits[0].clone(),
             on,
             numbers: writer::journal::Numbers::one(DeliveryNumber(1)),

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use model::{Millis, Now};
 use serde_json::json;
-use status_store::{ChangeReport, ChangeState, ChangeSubject};
+use status_store::ledger::{ChangeState, Entry, Topic, Update};
 use testkit::oracle::record::{
     Action, Commit, EXISTS, Fields, Key, Receipt, Record, Report, Role, Timestamp, Timing, changes,
     fields,
 };
-use testkit::oracle::{Listed, Rest};
+use testkit::oracle::{FieldResult, Listed, Rest};
 use writer::Occurrence;
 
 use crate::layout::Layout;
@@ -35,6 +35,19 @@ pub(super) struct Recorder {
 
 pub(super) fn key(object: &str, key: &str) -> Key {
     Key::new(object, &format!("data.{key}"))
+}
+
+/// Returns the start of the keys that a path stands for.
+fn field_of(path: &str) -> String {
+    let own = path.trim_start_matches(r#".spec.template.spec.containers[name="main"]"#);
+    match own
+        .strip_prefix(".env[name=\"")
+        .and_then(|it| it.split_once('"'))
+    {
+        Some((variable, _)) => format!("data.env.{variable}"),
+        None if own == path => path.trim_start_matches('.').to_owned(),
+        None => format!("data{own}"),
+    }
 }
 
 fn fields_of(name: &str, data: Option<&Data>) -> Fields {
@@ -104,7 +117,30 @@ impl Recorder {
                 false => Some(false),
             },
             listed,
+            results: sim.capture.edits_only.then(|| self.results(sim)),
         }
+    }
+
+    /// Returns what the change log says of each field.
+    fn results(&self, sim: &Simulation) -> Vec<FieldResult> {
+        let rows = sim.process.log.reader().now().into_values().flatten();
+        let of_row = |row: std::sync::Arc<Entry>| {
+            let action = self
+                .actions
+                .get(&row.resource_version)
+                .filter(|_| row.id.object().is_some());
+            let result = |field: &status_store::ledger::FieldEdit| {
+                Some(FieldResult {
+                    action: *action?,
+                    field: field_of(field.name.as_str()),
+                    result: format!("{:?}", row.whereabouts_of(field).result()),
+                    reason: field.git.cause().map(|cause| cause.reason.clone()),
+                    commit: field.git.commit().map(|it| sim.git.index(&it.id)),
+                })
+            };
+            Vec::from_iter(row.fields.iter().filter_map(result))
+        };
+        rows.flat_map(of_row).collect()
     }
 
     /// Adds a line to the history that the oracle does not read.
@@ -230,18 +266,30 @@ impl Recorder {
         }
     }
 
-    fn take_report(&mut self, sim: &Simulation, report: &ChangeReport, known: usize, tip: usize) {
-        let (ChangeSubject::Object(..), Some(&number)) =
-            (&report.subject, self.actions.get(&report.resource_version))
-        else {
+    fn take_report(&mut self, sim: &Simulation, update: &Update, known: usize, tip: usize) {
+        let report = &update.entry;
+        let (Some(_), Some(&number)) = (
+            report.id.object(),
+            self.actions.get(&report.resource_version),
+        ) else {
             return;
         };
-        let earliest = match &report.state {
+        let is_ignored = update.topics.contains(&Topic::Ignored);
+        // A repeat has the result that was reported before.
+        if !is_ignored && !update.topics.contains(&Topic::Progress) {
+            self.open.remove(&number);
+            return;
+        }
+        let state = if is_ignored {
+            ChangeState::Unchanged
+        } else {
+            report.state()
+        };
+        let earliest = match &state {
             ChangeState::Pending => {
                 // That reason only tells the editor of an outage. The change keeps its place, and is not set aside.
                 if report
-                    .held_by
-                    .as_ref()
+                    .cause()
                     .is_some_and(|cause| cause.reason != "PushFailing")
                 {
                     self.mark_late(&report.resource_version, tip);
@@ -253,7 +301,7 @@ impl Recorder {
                 commit: Some(commit),
                 ..
             } => sim.git.index(commit),
-            ChangeState::Unchanged | ChangeState::Ignored | ChangeState::NotWritten { .. } => known,
+            ChangeState::Unchanged | ChangeState::NotWritten { .. } => known,
         };
 
         let actions = self.record.actions.len();
@@ -265,15 +313,24 @@ impl Recorder {
         });
 
         let at = self.time(sim.now);
-        match &report.state {
-            ChangeState::NotWritten { cause, .. } => self.record.reports.push(Report {
-                text: format!("#{number} {}: {}", cause.reason, cause.message),
-                reason: cause.reason.clone(),
-                action: Some(number),
-                first_seen: at,
-                until: at,
-                ..Report::default()
-            }),
+        let mut causes = Vec::from_iter(report.fields.iter().filter_map(|it| it.git.cause()));
+        causes.dedup();
+        match &state {
+            ChangeState::NotWritten { .. } => {
+                self.record
+                    .reports
+                    .extend(causes.iter().map(|cause| Report {
+                        text: format!("#{number} {}: {}", cause.reason, cause.message),
+                        reason: cause.reason.clone(),
+                        action: Some(number),
+                        first_seen: at,
+                        until: at,
+                        ..Report::default()
+                    }));
+            }
+            _ if is_ignored && self.record.actions[number].role == Role::Editor => {
+                self.note(sim.now, format!("#{number} is ignored"));
+            }
             _ if self.record.actions[number].role != Role::Editor => {}
             ChangeState::Pushed(_) => {
                 self.note(sim.now, format!("#{number} is in commit {earliest}"));

@@ -38,6 +38,8 @@ pub(super) struct Run {
     history: BTreeMap<u64, (WatchEvent, &'static str)>,
     /// The last resourceVersion that a watch has read.
     watched: u64,
+    /// Our commits whose results only the journal has.
+    unanswered: Vec<usize>,
     saves: Saves,
 }
 
@@ -77,6 +79,7 @@ impl Run {
             faults: Vec::new(),
             checkpoint: None,
             history: BTreeMap::new(),
+            unanswered: Vec::new(),
             saves: Saves::default(),
         };
         run.take(&Step::Flush);
@@ -190,7 +193,9 @@ impl Run {
         self.take(&Step::Flush);
         let rest = self.recorder.rest(&self.sim);
         self.recorder.note(self.sim.now, format!("{when}: {rest}"));
-        let failures = oracle::compared(&self.recorder.record, &rest).into_iter();
+        let record = &self.recorder.record;
+        let failures = oracle::compared(record, &rest).into_iter();
+        let failures = failures.chain(oracle::counted(record, &rest));
         self.recorder.record.rests.push(rest);
         failures.map(|what| format!("{what}, {when}")).collect()
     }
@@ -425,10 +430,7 @@ impl Run {
             let first = self.sim.git.tip() + 1;
             self.sim.end_comparison();
             self.sim.run_cycle();
-            self.recorder
-                .record
-                .unannounced
-                .extend(first..=self.sim.git.tip());
+            self.unanswered.extend(first..=self.sim.git.tip());
         }
 
         for (_, version) in self.sim.process.outcomes.open.values() {
@@ -445,6 +447,7 @@ impl Run {
         );
         if recovery == Recovery::History {
             self.sim.disk = Disk::default();
+            self.recorder.record.unannounced.extend(&self.unanswered);
             for (_, version) in self.sim.process.outcomes.open.values() {
                 versions.push(version.parse().unwrap());
                 since = since.min(
@@ -508,6 +511,9 @@ impl Run {
         }
 
         self.sim.end_cycle();
+        if self.sim.configured().is_some() {
+            self.unanswered.clear();
+        }
         self.list_if_requested();
     }
 

@@ -143,7 +143,7 @@ impl Simulation {
         );
 
         let mut sim = Self {
-            process: Process::start(now, &disk, &git.host, &api),
+            process: Process::start(now, &disk, &[], &git.host, &api),
             disk,
             api,
             now,
@@ -274,7 +274,8 @@ impl Simulation {
     }
 
     pub(crate) fn start_without_watch(&mut self) {
-        self.process = Process::start(self.now, &self.disk, &self.git.host, &self.api);
+        let records = self.process.log.encode_edits(self.now.wall).records;
+        self.process = Process::start(self.now, &self.disk, &records, &self.git.host, &self.api);
         self.to_flush.clear();
         (self.observation, self.observed) = (None, None);
         self.observed_at_start.clone_from(&self.status.observed);

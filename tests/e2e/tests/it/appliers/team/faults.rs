@@ -10,6 +10,7 @@ use testkit::oracle::record::Record;
 
 use crate::rng::Rng;
 
+const JOURNAL_LOST: &str = "a new Pod starts without the journal";
 const KILLED: &str = "the Pod is killed";
 
 #[derive(Clone, Copy)]
@@ -132,7 +133,7 @@ impl Injector<'_> {
             Journal::Kept => self.note("a new Pod starts with the journal"),
             Journal::Lost => {
                 fs::remove_dir_all(self.env.data_folder()).unwrap();
-                self.note("a new Pod starts without the journal");
+                self.note(JOURNAL_LOST);
             }
         }
         self.env.start_operator().unwrap();
@@ -148,9 +149,12 @@ impl Injector<'_> {
     }
 }
 
-/// Marks the commits that were first seen around a kill, which may have come between a push and its Events.
+/// Marks the commits that were first seen around a kill that has also lost the journal, and so the results of its last push.
 pub(super) fn note_lost_events(record: &mut Record) {
-    for (at, _) in record.faults.iter().filter(|(_, what)| what == KILLED) {
+    let losses = record.faults.array_windows();
+    for [(at, _), _] in
+        losses.filter(|[(_, first), (_, next)]| first == KILLED && next == JOURNAL_LOST)
+    {
         for (index, commit) in record.commits.iter().enumerate() {
             if commit.seen.duration_since(*at).as_secs().abs() <= 10 {
                 record.unannounced.insert(index);

@@ -266,6 +266,7 @@ impl Site<'_> {
             deployed: record.git().clone(),
             applied: record.tip(),
             listed: listed.collect(),
+            results: None,
             in_sync: in_sync
                 .as_str()
                 .and_then(|status| status.to_lowercase().parse().ok()),

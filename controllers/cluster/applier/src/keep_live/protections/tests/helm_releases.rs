@@ -25,7 +25,7 @@ fn an_edit_that_its_release_has_applied_gets_the_result_of_that_run() {
     world.finish_fetch();
     world.read();
     world.pass(1);
-    let released = Liveness::Released(status_store::change_log::Rollout::Done);
+    let released = Liveness::Released(status_store::ledger::Rollout::Done);
     assert_eq!(world.liveness(), [released]);
 }
 

@@ -9,7 +9,7 @@ use applier_api::run::{Failure, Objects};
 use model::keep_live::{DigestKey, Requester};
 use model::{FieldPath, Namespace, ObjectName, TypeId};
 use serde_json::json;
-use status_store::change_log::ProposalState;
+use status_store::ledger::ProposalState;
 
 pub(super) use self::world::World;
 use super::*;
@@ -83,10 +83,7 @@ fn an_edit_is_kept_until_a_run_has_its_commit() {
     world.start(3);
     assert_eq!(world.apply("old"), "old");
     world.read();
-    assert_eq!(
-        (world.take_requests(), world.notices()),
-        (vec![], vec![Notice::Reverted])
-    );
+    assert_eq!((world.take_requests(), world.notices()), (vec![], vec![]));
 }
 
 #[test]
@@ -95,7 +92,7 @@ fn a_colleagues_value_wins_and_the_unpushed_edit_yields() {
     world.edit("fix");
     assert_eq!(world.apply("release"), "release");
     assert!(world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
-    assert_eq!(world.liveness(), [Liveness::Reverted]);
+    assert_eq!(world.liveness(), []);
 
     assert_eq!(world.apply("old"), "old");
     world.edit("second fix");
@@ -130,7 +127,7 @@ fn a_repeated_fix_is_protected_until_the_review_of_the_first_one_ends() {
 }
 
 #[test]
-fn a_reverted_edit_is_reported_until_its_commit_brings_it_back() {
+fn an_expired_edit_is_not_kept_again_and_ends_after_its_commit() {
     let mut world = World::beside_flux();
     let edit = world.edit("fix");
     world.apply("old");
@@ -138,11 +135,11 @@ fn a_reverted_edit_is_reported_until_its_commit_brings_it_back() {
     world.read();
     assert_eq!(world.take_requests(), [false]);
     assert_eq!(world.apply("old"), "old");
-    assert_eq!(world.notices(), [Notice::Expired, Notice::Reverted]);
+    assert_eq!(world.notices(), [Notice::Expired]);
     assert!(!world.effects.contains(&Effect::Job(Job::MarkLate(id()))));
 
     world.push(&[edit], 1);
-    assert_eq!(world.liveness(), [Liveness::Reverted]);
+    assert_eq!(world.liveness(), []);
     world.start(1);
     world.apply("fix");
     assert_eq!(world.liveness(), []);
@@ -275,9 +272,9 @@ fn a_repeated_report_after_a_restart_ends_nothing() {
     let edit = world.edit("fix");
     world.restart();
     world.report(edit, Outcome::Pending);
-    world.writer += 1;
+    world.push(&[edit], 1);
     world.report(edit, Outcome::Pending);
-    world.report(edit, Outcome::Ignored);
+    world.report(edit, Outcome::Unchanged);
     assert_eq!(world.apply("old"), "fix");
 }
 
@@ -292,43 +289,18 @@ fn a_colleagues_commit_wins_with_a_value_that_is_only_proposed() {
 }
 
 #[test]
-fn a_rollback_of_a_deployed_edit_is_reported_for_good() {
-    let mut world = World::beside_flux();
-    let edit = world.edit("fix");
-    world.push(&[edit], 1);
-    world.start(1);
-    world.finish_fetch();
-
-    world.start(2);
-    world.apply("old");
-    assert_eq!(
-        (world.liveness(), world.notices()),
-        (vec![Liveness::Reverted], vec![Notice::Reverted])
-    );
-    world.edit("second fix");
-    assert!(
-        !world
-            .protections
-            .liveness(world.now)
-            .contains_key(&(target(), (1, edit)))
-    );
-}
-
-#[test]
-fn a_rollback_of_the_last_edit_does_not_report_the_earlier_ones() {
-    let mut world = World::beside_flux();
-    for (number, value) in [(1, "first"), (2, "second"), (3, "third")] {
-        let edit = world.edit(value);
-        world.push(&[edit], number);
-        world.start(number);
-        world.finish_fetch();
+fn a_refused_field_loses_its_protection_alone() {
+    for (refused, kept) in [("v", "old"), ("other", "fix")] {
+        let mut world = World::beside_flux();
+        let edit = world.edit("fix");
+        let outcome = Outcome::Committed {
+            commit: commit(1),
+            values_file: None,
+            proposal: None,
+        };
+        world.report_refusing(edit, outcome, vec![FieldPath::of_keys(&["data", refused])]);
+        assert_eq!(world.apply("old"), kept);
     }
-
-    world.start(4);
-    world.apply("second");
-    let liveness = world.liveness();
-    let reverted = liveness.iter().filter(|it| **it == Liveness::Reverted);
-    assert_eq!(reverted.count(), 1, "{liveness:?}");
 }
 
 #[test]

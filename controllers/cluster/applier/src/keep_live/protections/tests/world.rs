@@ -8,8 +8,6 @@ pub(in crate::keep_live::protections) struct World {
     pub(in crate::keep_live::protections) now: Millis,
     pub(in crate::keep_live::protections) value: String,
     pub(in crate::keep_live::protections) version: u64,
-    /// Tells the rows of one change apart.
-    pub(super) writer: u64,
     owner: ApplierOwner,
     /// The revision of the applier's last run.
     revision: Option<u64>,
@@ -42,7 +40,6 @@ impl World {
             now: 1_000,
             value: "old".to_owned(),
             version: 1,
-            writer: 1,
             owner,
             revision: None,
             upgraded_at: None,
@@ -79,19 +76,23 @@ impl World {
     }
 
     pub(in crate::keep_live::protections) fn report(&mut self, version: u64, outcome: Outcome) {
+        self.report_refusing(version, outcome, Vec::new());
+    }
+
+    pub(super) fn report_refusing(
+        &mut self,
+        version: u64,
+        outcome: Outcome,
+        refused: Vec<FieldPath>,
+    ) {
         let change = Change {
             object: id(),
             served: served(),
             uid: None,
             applier: Some(self.owner.clone()),
             version,
-            row: (self.writer, version),
-            listing: Listing {
-                operation: model::Operation::Update,
-                author: model::Author::Unresolved,
-                fields: vec![".data.v".to_owned()],
-                at: self.now,
-            },
+            operation: model::Operation::Update,
+            refused,
             outcome,
         };
         self.protections.note_change(self.now, &target(), change);
@@ -283,10 +284,6 @@ impl World {
     }
 
     pub(super) fn liveness(&self) -> Vec<Liveness> {
-        self.protections
-            .liveness(self.now)
-            .into_values()
-            .flatten()
-            .collect()
+        self.protections.liveness(self.now).into_values().collect()
     }
 }
