@@ -298,8 +298,9 @@ impl Run<'_> {
                 }
             }
             Action::Resume => complain(&format!(
-                "Values from the pause stay out of Git. To keep them, run in a checkout: {} pull {} -n {}\n\
-                 If you may not read Kustomizations or Applications, add the folder that deploys it.",
+                "Values from the pause stay out of Git. To keep them, run this in a checkout:\n  \
+                 {} pull FOLDER {} -n {}\n\
+                 FOLDER is the one that deploys to this cluster. Without it, pull finds it or lists the candidates.",
                 own_name(),
                 self.done.join(" "),
                 self.namespace

@@ -124,6 +124,8 @@ struct Requested {
     name: String,
     /// Whether a build or a release gives it, deployed or not.
     is_given: Cell<bool>,
+    /// The folders of those builds.
+    builds: RefCell<BTreeSet<FolderPath>>,
     compared: RefCell<BTreeSet<ResourceId>>,
 }
 
@@ -131,6 +133,15 @@ impl Requested {
     fn is(&self, id: &ResourceId) -> bool {
         let stem = kustomize::stem_of(&self.name).unwrap_or(&self.name);
         self.types.contains(&id.type_id) && stable(id).name.as_str() == stem
+    }
+
+    /// An editor may not read the applier, so nothing else names the folder to her.
+    fn why_no_build_is_compared(&self) -> String {
+        let problem = "no build that gives it is known to run here; check --context and -n, or add the path of its build";
+        match &*self.builds.borrow() {
+            builds if builds.is_empty() => problem.to_owned(),
+            builds => format!("{problem}, one of: {}", listed(builds)),
+        }
     }
 }
 
@@ -147,6 +158,7 @@ impl Objects {
                     types,
                     name,
                     is_given: Cell::default(),
+                    builds: RefCell::default(),
                     compared: RefCell::default(),
                 }),
                 _ => paths.push(operand),
@@ -160,7 +172,7 @@ impl Objects {
     }
 
     /// Returns whether the command asks for any of the objects of a build, and notes that a build gives them.
-    pub(super) fn has_any_of(&self, given: &BTreeSet<ResourceId>) -> bool {
+    pub(super) fn has_any_of(&self, build: &FolderPath, given: &BTreeSet<ResourceId>) -> bool {
         let mut has_any = self.is_empty();
         for requested in self
             .0
@@ -168,6 +180,7 @@ impl Objects {
             .filter(|requested| given.iter().any(|id| requested.is(id)))
         {
             requested.is_given.set(true);
+            requested.builds.borrow_mut().insert(build.clone());
             has_any = true;
         }
         has_any
@@ -203,8 +216,10 @@ impl Objects {
             let compared = requested.compared.borrow();
             let problem = match compared.len() {
                 1 => continue,
-                0 if run.releases.is_none() && is_rendered_elsewhere(run, requested) => "no document gives it; if a Helm release does, pass --helm".to_owned(),
-                0 if requested.is_given.get() => "no build that gives it is known to run here; check --context and -n, or add the path of its build".to_owned(),
+                0 if run.releases.is_none() && is_rendered_elsewhere(run, requested) => {
+                    "no document gives it; if a Helm release does, pass --helm".to_owned()
+                }
+                0 if requested.is_given.get() => requested.why_no_build_is_compared(),
                 0 => continue,
                 _ => format!("it may be any of {}; pass -n", listed(compared.iter())),
             };

@@ -52,6 +52,8 @@ pub(super) struct Summary {
     pub(super) counts: Counts,
     pub(super) gaps: Gaps,
     pub(super) detail: Detail,
+    /// False if a build or a type could not be read.
+    pub(super) is_complete: bool,
 }
 
 /// What a clean result has not compared.
@@ -307,8 +309,12 @@ fn summarize(report: &DiffReport, summary: Summary, verb: &str) {
     for unlisted in &report.unlisted {
         complain(&format!("not read: {}", unlisted.message));
     }
+    let caveat = match summary.is_complete {
+        true => "",
+        false => "incomplete, so more may differ; of what was read: ",
+    };
     let mut summary = format!(
-        "{} file(s) {verb}; {} object(s) unchanged",
+        "{caveat}{} file(s) {verb}; {} object(s) unchanged",
         report.plan.edits.len(),
         counts.unchanged
     );

@@ -83,7 +83,7 @@ pub(super) fn survey(
                 .extend(presence.objects.iter().cloned());
         }
 
-        let is_requested = run.objects.has_any_of(&presence.objects);
+        let is_requested = run.objects.has_any_of(&candidate.folder, &presence.objects);
         match survey.verdict(index) {
             Verdict::Compare => builds.add(survey.build(index)),
             Verdict::Report(state, message) if is_requested => builds

@@ -57,6 +57,7 @@ impl Comparison {
             counts: self.counts,
             gaps: self.gaps,
             detail,
+            is_complete: self.is_complete,
         }
     }
 }

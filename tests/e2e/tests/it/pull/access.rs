@@ -65,7 +65,8 @@ fn a_type_that_may_not_be_listed_is_reported_and_not_pruned() {
     shop.cli.kubeconfig = reader(&shop);
     let (_, err) = shop.cli.run("pull apps -n shop", 5);
     assert!(
-        err.contains("not read: cannot list secrets in shop"),
+        err.contains("not read: cannot list secrets in shop")
+            && err.contains("incomplete, so more may differ"),
         "{err}"
     );
 

@@ -36,6 +36,8 @@ fn objects_and_paths_select_what_is_written() {
         shop.cli.run(&format!("pull {arguments}"), 2);
     }
     assert_eq!(shop.git("status --short"), "");
+    let (_, err) = shop.cli.run("pull cm/web -n default", 2);
+    assert!(err.contains("path of its build, one of: web"), "{err}");
 
     // No build gives such an object, so it is the folder of an export.
     let (written, _) = shop.cli.run("pull deploy/shop -n shop", 0);
