@@ -8,10 +8,12 @@ use anyhow::{Context as _, anyhow};
 use applier_api::coverage::ClusterNames;
 use clap::Args;
 use client::user::UserClient;
+use kube::api::{PostParams, Request};
 use manifests::TypeCatalog;
 use model::TypeId;
 use model::selector::LabelSelector;
 use model::{Namespace, Selector, Sensitivity};
+use serde_json::json;
 use source::{Connection, Discovery, Settings};
 use tokio::runtime::Runtime;
 
@@ -84,7 +86,7 @@ pub(crate) fn selector(text: &str) -> Result<Selector, String> {
 }
 
 /// Returns the requests for the objects of a type in a namespace.
-pub(crate) fn collection(served: &model::ServedType, namespace: &Namespace) -> kube::api::Request {
+pub(crate) fn collection(served: &model::ServedType, namespace: &Namespace) -> Request {
     let root = match served.type_id.group.is_empty() {
         true => "api",
         false => "apis",
@@ -93,7 +95,7 @@ pub(crate) fn collection(served: &model::ServedType, namespace: &Namespace) -> k
         .namespaced
         .then(|| format!("namespaces/{namespace}/"));
     let (version, resource) = (served.api_version(), &served.type_id.resource);
-    kube::api::Request::new(format!(
+    Request::new(format!(
         "/{root}/{version}/{}{resource}",
         scope.unwrap_or_default()
     ))
@@ -213,6 +215,16 @@ impl Cluster {
             Err(kube::Error::Api(status)) => Err(Rejection(*status).into()),
             answer => Ok(answer?),
         }
+    }
+
+    /// Returns the name by which the API server knows the user.
+    pub(crate) fn username(&self) -> anyhow::Result<String> {
+        let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
+        let request = Request::new("/apis/authentication.k8s.io/v1/selfsubjectreviews")
+            .create(&PostParams::default(), review.to_string().into_bytes())?;
+        let answer = self.request(request)?;
+        let name = answer["status"]["userInfo"]["username"].as_str();
+        Ok(name.unwrap_or_default().to_owned())
     }
 
     /// Gives a deployment the cluster that it has from here: none if it goes to this one.

@@ -44,9 +44,9 @@ pub enum ClusterCommand {
     Status(Box<status::Arguments>),
     /// Have the operator commit your pending edits now, and report whether they reached Git.
     Save(Box<save::Arguments>),
-    /// Take your last edit of an object back.
+    /// Take your last fix of an object back.
     Undo(Box<undo::Arguments>),
-    /// Make your last edit of an object again, here or in another namespace or cluster.
+    /// Make your last fix of an object again, here or in another namespace or cluster.
     Repeat(Box<undo::Repeat>),
     /// Keep the changes of objects out of Git, for edits that should not last.
     Pause(Box<pause::Arguments>),

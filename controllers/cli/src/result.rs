@@ -1,13 +1,33 @@
 //! Puts the result of an edit into words, for every command. Pure.
 
+use crds::views::GitChange;
 use crds::views::change::{EditResult, State, Status};
 use model::{IssueKind, RefusalCode};
+
+/// The idle timeout that `init` gives a commit window. An editor cannot read that of her target.
+pub(crate) const WINDOW_SECONDS: i64 = 15;
+
+/// Returns when the operator has received a change, in seconds since 1970.
+pub(crate) fn received(change: &GitChange) -> i64 {
+    let time = change.metadata.creation_timestamp.as_ref();
+    time.map_or(0, |at| at.0.as_second())
+}
+
+/// Returns a key that sorts changes oldest first. Times are whole seconds.
+pub(crate) fn sequence(change: &GitChange) -> (i64, Option<u64>) {
+    (received(change), change.spec.resource_version.parse().ok())
+}
 
 /// What the status of a GitChange says about where the edit is.
 pub(crate) trait Whereabouts {
     fn is(&self, result: EditResult) -> bool;
     fn is_deployed(&self) -> bool;
     fn is_lost(&self) -> bool;
+    /// Returns whether Git does not have it, and is not going to get it.
+    fn is_unwritten(&self) -> bool;
+    /// Returns whether it does not last, although its author has not taken it back.
+    fn is_loss(&self) -> bool;
+    fn was_paused(&self) -> bool;
     /// Returns whether other values have taken its place, so that nothing is left to do about it.
     fn has_ended(&self) -> bool;
     /// Returns whether a commit of somebody else stays instead of the edit, or of a part of it.
@@ -18,6 +38,8 @@ pub(crate) trait Whereabouts {
     fn advice_after_rollback(&self) -> Option<String>;
     /// Returns whether its cause is still of interest. That of an edit that has yielded says what has replaced it.
     fn needs_explanation(&self) -> bool;
+    /// Returns its cause and, unless that is outdated, its remedy.
+    fn explanation(&self) -> Vec<String>;
     fn words(&self) -> String;
 }
 
@@ -32,6 +54,20 @@ impl Whereabouts for Status {
 
     fn is_lost(&self) -> bool {
         self.lost == Some(true)
+    }
+
+    fn is_unwritten(&self) -> bool {
+        matches!(self.state, State::NotWritten | State::Withdrawn)
+    }
+
+    fn is_loss(&self) -> bool {
+        let is_dropped = self.reverted == Some(true)
+            && (self.state == State::Withdrawn || self.is(EditResult::NotDeployed));
+        (self.is_lost() || self.has_yielded() || is_dropped) && !self.is(EditResult::Undone)
+    }
+
+    fn was_paused(&self) -> bool {
+        self.reason.as_deref() == Some(RefusalCode::Paused.as_str())
     }
 
     fn has_ended(&self) -> bool {
@@ -64,6 +100,13 @@ impl Whereabouts for Status {
         !self.has_ended() || self.has_yielded()
     }
 
+    fn explanation(&self) -> Vec<String> {
+        // The remedy of a pause is to undo the edit.
+        let is_outdated = self.was_paused() && self.reverted == Some(true);
+        let remedy = self.remedy.iter().filter(|_| !is_outdated);
+        self.message.iter().chain(remedy).cloned().collect()
+    }
+
     fn words(&self) -> String {
         // An edit of an unwatched object counts as lost too, but may still be live.
         let is_lost = self.is_lost() && self.reason.as_deref() != Some("NotWatched");
@@ -88,7 +131,7 @@ impl Whereabouts for Status {
             (State::Proposed, None) => format!("waits for review, as {commit}"),
             (State::Withdrawn, _) => "its pull request was not merged".to_owned(),
             (State::Unchanged, _) => "Git already had it".to_owned(),
-            // The edits of one object in one commit window share their result.
+            // Only the summary of several fields can have both.
             (State::NotWritten, _) if self.commit.is_some() => {
                 format!("partly committed as {commit}")
             }

@@ -36,7 +36,7 @@ pub(crate) fn about<T: DeserializeOwned>(
 ) -> anyhow::Result<Vec<T>> {
     let selector = format!("spec.object.namespace={namespace}");
     let items = match items(cluster, plural, None, &selector) {
-        Err(error) if matches!(error.downcast_ref(), Some(Rejection(status)) if status.code == 403) => {
+        Err(error) if code_of(&error) == Some(403) => {
             items(cluster, plural, Some(namespace), &selector)
         }
         listed => listed,
@@ -55,15 +55,34 @@ pub(crate) fn everywhere<T: DeserializeOwned>(
 }
 
 /// Explains why the edits of some namespaces cannot be read.
-pub(crate) fn unanswered(error: &anyhow::Error, place: &str) -> anyhow::Error {
-    match error.downcast_ref() {
-        Some(Rejection(status)) if status.code == 403 => {
-            anyhow::anyhow!("you may not read the edits of {place}; name yours with -n")
-        }
+pub(crate) fn unanswered(cluster: &Cluster, error: &anyhow::Error, place: &str) -> anyhow::Error {
+    match code_of(error) {
+        // An uninstallation also removes the editor's rights, and the API server checks those first. A stopped operator
+        // may have removed its APIService too.
+        Some(403 | 404) if !are_served(cluster) => anyhow::anyhow!(
+            "no operator is installed at {}, or the operator does not answer, so what became of your edits is not known",
+            cluster.server
+        ),
+        Some(403) => anyhow::anyhow!(
+            "you may not read the edits of {place}; pass -n with a namespace in which you have the role view or edit"
+        ),
         _ => anyhow::anyhow!(
             "the operator does not answer, so what became of your edits is not known: {error:#}"
         ),
     }
+}
+
+/// Returns false only if the API server says that it has no such API group. Every user may ask that.
+fn are_served(cluster: &Cluster) -> bool {
+    let ask = || {
+        let request = http::Request::get(format!("/apis/{}", model::VIEWS_GROUP));
+        cluster.request(request.body(Vec::new())?)
+    };
+    ask().err().as_ref().and_then(code_of) != Some(404)
+}
+
+fn code_of(error: &anyhow::Error) -> Option<u16> {
+    error.downcast_ref().map(|Rejection(status)| status.code)
 }
 
 /// Returns a listed preview with its diff.

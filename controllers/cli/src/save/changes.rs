@@ -1,36 +1,32 @@
 //! The parts of the view `GitChange` that a save reports. Pure.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
-use std::ops::Deref;
 
 use crds::CommitRequest;
 use crds::references::NamespacedReference;
 use crds::views::GitChange;
-use crds::views::change::{EditResult, State};
-use kube::api::ObjectMeta;
+use crds::views::change::{EditResult, State, Status};
+use model::RefusalCode;
 use serde::Deserialize;
 
-use crate::result::Whereabouts as _;
+use crate::field_names;
+use crate::parts::Part;
+use crate::result::{WINDOW_SECONDS, Whereabouts as _, received, sequence};
 
 /// How long before a save a change counts as recent, in seconds.
 const RECENT: i64 = 300;
 
 #[derive(Deserialize)]
 pub(super) struct ChangeList {
-    pub(super) items: Vec<Change>,
+    pub(super) items: Vec<GitChange>,
 }
 
-#[derive(Deserialize)]
-#[serde(transparent)]
-pub(super) struct Change(GitChange);
-
-impl Deref for Change {
-    type Target = GitChange;
-
-    fn deref(&self) -> &GitChange {
-        &self.0
-    }
+/// The fields of one change that share a result.
+pub(super) struct Entry<'a> {
+    pub(super) change: &'a GitChange,
+    part: Part,
+    pub(super) is_last_of_object: bool,
 }
 
 impl ChangeList {
@@ -47,7 +43,7 @@ impl ChangeList {
             .items
             .iter()
             .filter(|it| it.status.state != State::Pending);
-        ended.map(|it| it.name().to_owned()).collect()
+        ended.map(|it| name_of(it).to_owned()).collect()
     }
 
     /// Prefers a pending edit, since other targets list only what they leave out.
@@ -55,8 +51,8 @@ impl ChangeList {
         let last = self.items.iter().max_by_key(|it| {
             (
                 it.status.state == State::Pending,
-                !it.is_missing(),
-                created(&it.metadata),
+                !is_missing(&it.status),
+                received(it),
             )
         })?;
         Some(NamespacedReference {
@@ -65,66 +61,104 @@ impl ChangeList {
         })
     }
 
-    /// Returns each object's last recent change that may be by the request's creator, missing ones first and then the
-    /// newest.
-    pub(super) fn before(&self, request: &CommitRequest) -> Vec<&Change> {
+    /// Returns the last recent change of each field that may be by the request's creator, oldest first.
+    pub(super) fn before(&self, request: &CommitRequest) -> Vec<Entry<'_>> {
         let status = request.status.clone().unwrap_or_default();
+        let created = request.metadata.creation_timestamp.as_ref();
+        let created = created.map_or(0, |at| at.0.as_second());
         let mut changes = Vec::from_iter(self.items.iter().filter(|change| {
             let authors = status.author.as_ref().zip(change.spec.author.as_ref());
             // The operator receives an edit a moment after it was made.
-            let is_recent =
-                (-1..=RECENT).contains(&(created(&request.metadata) - created(&change.metadata)));
+            let is_recent = (-1..=RECENT).contains(&(created - received(change)));
             let is_saved = status.commit.is_some() && change.status.commit == status.commit;
             let is_open = is_recent || change.status.waits_for_failed_release();
             is_saved || (is_open && authors.is_none_or(|(creator, author)| creator == author))
         }));
-        // The names of a target's changes sort by time.
-        changes.sort_by_key(|it| &it.metadata.name);
-        let by_object = changes
-            .into_iter()
-            .filter_map(|it| Some((it.spec.object.as_ref()?, it)));
-        let mut last = Vec::from_iter(BTreeMap::from_iter(by_object).into_values());
-        last.sort_by_key(|it| std::cmp::Reverse((it.is_missing(), &it.metadata.name)));
-        last
+        changes.retain(|change| change.spec.object.is_some());
+        changes.sort_by_key(|it| sequence(it));
+
+        let mut entries = Vec::<Entry<'_>>::new();
+        for change in changes.into_iter().rev() {
+            let later = entries
+                .iter()
+                .filter(|it| it.change.spec.object == change.spec.object);
+            let later = Vec::from_iter(later.map(|it| &it.part));
+            let is_last_of_object = later.is_empty();
+            let mut parts = Part::all_of(change);
+            parts.retain(|part| !part.is_superseded_by(&later));
+            entries.extend(parts.into_iter().rev().map(|part| Entry {
+                change,
+                part,
+                is_last_of_object,
+            }));
+        }
+        entries.reverse();
+        entries
     }
 }
 
-impl Change {
-    pub(super) fn name(&self) -> &str {
-        self.metadata.name.as_deref().unwrap_or_default()
+/// Keeps the entries that a save is about: from the first edit that was pending on or, if none was, the last one with
+/// its commit. They are given oldest first, and `ended` names the changes that had their result before the request.
+pub(super) fn of_this_save<'a>(
+    mut entries: Vec<Entry<'a>>,
+    ended: &BTreeSet<String>,
+) -> Vec<Entry<'a>> {
+    let first_pending = entries
+        .iter()
+        .find(|it| !ended.contains(name_of(it.change)));
+    let Some(first) = first_pending.or(entries.last()).map(|it| it.change) else {
+        return entries;
+    };
+    entries.retain(|entry| {
+        let (change, status) = (entry.change, entry.status());
+        let has_its_commit = status.commit.is_some() && status.commit == first.status.commit;
+        // Such an edit is never pending, so no earlier save has had to report it.
+        let is_unwatched = status.reason.as_deref() == Some(RefusalCode::NotWatched.as_str())
+            && received(first) - received(change) <= WINDOW_SECONDS;
+        sequence(change) >= sequence(first) || has_its_commit || is_unwatched
+    });
+    entries
+}
+
+impl Entry<'_> {
+    pub(super) fn status(&self) -> &Status {
+        &self.part.status
     }
 
     pub(super) fn is_missing(&self) -> bool {
-        let at = &self.status;
-        matches!(at.state, State::NotWritten | State::Withdrawn) && !at.is(EditResult::Undone)
+        is_missing(self.status())
     }
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for Entry<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(at) = &self.metadata.creation_timestamp {
+        let (spec, Part { fields, status }) = (&self.change.spec, &self.part);
+        if let Some(at) = &self.change.metadata.creation_timestamp {
             write!(f, "{} ", at.0.strftime("%TZ"))?;
         }
-        if let Some(object) = &self.spec.object {
+        if let Some(object) = &spec.object {
             f.write_str(&object.operand())?;
             if let Some(namespace) = &object.namespace {
                 write!(f, " in {namespace}")?;
             }
         }
-        if let Some(author) = &self.spec.author {
+        if let Some(author) = &spec.author {
             write!(f, " by {author}")?;
         }
-        let status = &self.status;
         write!(f, ": {}", status.words())?;
-        let details = [&status.message, &status.remedy].into_iter().flatten();
+        if !fields.is_empty() {
+            write!(f, " ({})", field_names::listed(fields))?;
+        }
+        let details = status.explanation().into_iter();
         let mut details = details.filter(|_| status.needs_explanation());
         details.try_for_each(|text| write!(f, "; {text}"))
     }
 }
 
-fn created(metadata: &ObjectMeta) -> i64 {
-    metadata
-        .creation_timestamp
-        .as_ref()
-        .map_or(0, |at| at.0.as_second())
+fn name_of(change: &GitChange) -> &str {
+    change.metadata.name.as_deref().unwrap_or_default()
+}
+
+fn is_missing(status: &Status) -> bool {
+    status.is_unwritten() && !status.is(EditResult::Undone)
 }

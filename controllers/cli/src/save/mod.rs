@@ -25,10 +25,11 @@ const CODES: &str =
     "Standard output has the commit id and, on a second line, the URL of its pull request.
 
 Exit codes:
-  0  the pending edits are in Git, and no change is known to be missing
+  0  your pending edits are in Git. With --all, also no change is known to be missing
   1  failed
   2  invalid input or kubeconfig
-  3  something is not written; the rest may be committed. With --wait, also if the applier fails on the commit
+  3  one of them is not written, or your last edit if none was pending; the rest may be committed.
+     With --all, also an earlier edit or anybody's. With --wait, also if the applier fails on the commit
   4  the result is not known yet, as after a timeout; the save is not cancelled
   5  no edit of yours was pending, so the message is not recorded";
 
@@ -51,9 +52,12 @@ pub struct Arguments {
     /// Also wait until the applier has deployed the commit.
     #[arg(long)]
     wait: bool,
-    /// Make the exit code about the edits that were pending, and not about earlier ones or those of others.
+    /// Make the exit code about the edits that were pending, and not about earlier ones or those of others. That is the default.
     #[arg(long)]
     own: bool,
+    /// Make the exit code also about your edits of the last five minutes, and the unwritten changes of anybody.
+    #[arg(long, conflicts_with = "own")]
+    all: bool,
     /// How long to wait for the result. Defaults to 1m, or to 10m with --wait.
     #[arg(long, value_name = "DURATION", value_parser = timeout)]
     timeout: Option<Duration>,
@@ -86,7 +90,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
                 .then_some(WhenReleaseFailed::Retry),
             catch_up: None,
         };
-        session.save(spec, arguments.own, arguments.wait).await
+        let is_only_own = arguments.own || !arguments.all;
+        session.save(spec, is_only_own, arguments.wait).await
     })?;
     for line in outcome.report() {
         // Other users and the Git host choose parts of the text.

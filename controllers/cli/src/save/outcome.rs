@@ -1,5 +1,6 @@
 //! Decides the exit code and the text of a save. Pure.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use anyhow::anyhow;
@@ -9,8 +10,8 @@ use crds::views::change::{EditResult, State};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 
-use super::changes::{Change, ChangeList};
-use crate::result::Whereabouts as _;
+use super::changes::{ChangeList, Entry, of_this_save};
+use crate::result::{Whereabouts as _, sequence};
 use crate::{Exit, Problem};
 
 const MAX_LISTED: usize = 10;
@@ -25,7 +26,7 @@ pub(super) struct Outcome {
     pub(super) changes: Option<ChangeList>,
     /// Whether those are the copies in the request's namespace, because the target's own may not be read.
     pub(super) has_only_copies: bool,
-    /// With `--own`, the names of the changes that had ended before the request.
+    /// Without `--all`, the names of the changes that had ended before the request.
     pub(super) earlier: Option<BTreeSet<String>>,
     pub(super) waits_for_rollout: bool,
 }
@@ -52,10 +53,11 @@ impl Outcome {
         if let Some(ready) = self.ready().filter(|_| self.is_rejected()) {
             return Err(anyhow!("nothing was saved: {}", ready.message).into());
         }
-        let recent = self.recent();
+        let counted = self.counted();
         // A change without an author may be an autoscaler's, which must not fail every save.
-        let is_missing =
-            |it: &&Change| it.is_missing() && (it.spec.author.is_some() || !self.has_saved());
+        let is_missing = |it: &Entry<'_>| {
+            it.is_missing() && (it.change.spec.author.is_some() || !self.has_saved())
+        };
         // The other reasons are about commits that the cluster lacks.
         let lag = self.in_sync().filter(|it| {
             self.earlier.is_none()
@@ -68,17 +70,17 @@ impl Outcome {
             || lag.is_some_and(|it| {
                 it.status == "False" && it.reason != Reason::Progressing.as_str()
             })
-            || recent.iter().any(is_missing)
-            || recent
+            || counted.iter().any(is_missing)
+            || counted
                 .iter()
-                .any(|change| change.status.waits_for_failed_release())
+                .any(|it| it.status().waits_for_failed_release())
             || self
                 .followed()
-                .any(|it| it.status.is(EditResult::NotDeployed));
+                .any(|it| it.status().is(EditResult::NotDeployed));
         let is_open = self.target.is_none()
             || lag.is_some()
             || self.awaits_rollout()
-            || recent.iter().any(|it| it.status.state == State::Pending);
+            || counted.iter().any(|it| it.status().state == State::Pending);
         Ok(if is_unwritten {
             Exit::Refused
         } else if is_open || !self.is_finished() {
@@ -92,8 +94,8 @@ impl Outcome {
 
     /// With `--wait`, returns whether the applier has yet to try the commit.
     pub(super) fn awaits_rollout(&self) -> bool {
-        let is_open = |it: &Change| {
-            let at = &it.status;
+        let is_open = |it: Entry<'_>| {
+            let at = it.status();
             let is_on_its_way = matches!(at.state, State::Pushed | State::Proposed);
             is_on_its_way && !at.is_deployed() && !at.is(EditResult::NotDeployed) && !at.has_ended()
         };
@@ -103,12 +105,13 @@ impl Outcome {
     }
 
     /// Returns the edits whose rollout counts.
-    fn followed(&self) -> impl Iterator<Item = &Change> {
+    fn followed(&self) -> impl Iterator<Item = Entry<'_>> {
         // Without a commit of its own, the commit window has closed before the request.
-        let is_saved =
-            |it: &&Change| self.commit().is_none() || it.status.commit.as_deref() == self.commit();
-        let recent = self.recent().into_iter().filter(is_saved);
-        recent.filter(|it| self.waits_for_rollout && it.status.commit.is_some())
+        let is_saved = |it: &Entry<'_>| {
+            self.commit().is_none() || it.status().commit.as_deref() == self.commit()
+        };
+        let saved = self.counted().into_iter().filter(is_saved);
+        saved.filter(|it| self.waits_for_rollout && it.status().commit.is_some())
     }
 
     /// Returns the text for scripts.
@@ -188,10 +191,10 @@ impl Outcome {
     }
 
     fn change_lines(&self) -> Vec<String> {
-        let recent = self.recent();
+        let mut recent = self.recent();
+        recent.sort_by_key(|it| Reverse((it.is_missing(), sequence(it.change))));
         let heading = match (&self.changes, recent.len()) {
             (None, _) => "cannot list GitChanges; check the Git log for your edits".to_owned(),
-            (_, 0) if self.earlier.is_some() => return Vec::new(),
             (_, 0) => "the operator knows no change of yours in the last five minutes; check that a rule selects the object".to_owned(),
             (_, 1..=MAX_LISTED) => "recent changes (an edit that is not listed may not be in Git):".to_owned(),
             (_, count) => format!("{MAX_LISTED} of {count} recent changes (see kubectl get gitchanges):"),
@@ -200,12 +203,22 @@ impl Outcome {
         std::iter::once(heading).chain(listed).collect()
     }
 
-    fn recent(&self) -> Vec<&Change> {
-        self.changes
-            .iter()
-            .flat_map(|it| it.before(&self.request))
-            .filter(|it| self.earlier.iter().all(|names| !names.contains(it.name())))
-            .collect()
+    /// Returns the changes that are listed, oldest first.
+    fn recent(&self) -> Vec<Entry<'_>> {
+        let lists = self.changes.iter();
+        lists.flat_map(|it| it.before(&self.request)).collect()
+    }
+
+    /// Returns those that decide the exit code.
+    fn counted(&self) -> Vec<Entry<'_>> {
+        let recent = self.recent();
+        match &self.earlier {
+            Some(ended) => of_this_save(recent, ended),
+            None => recent
+                .into_iter()
+                .filter(|it| it.is_last_of_object)
+                .collect(),
+        }
     }
 
     fn awaits_pull_request(&self) -> bool {

@@ -87,7 +87,10 @@ impl Session {
     ) -> Result<Outcome, Problem> {
         let mut earlier = None;
         if is_only_own {
-            let (changes, _) = self.changes_of(&spec.git_target_ref).await;
+            // An unreachable view must leave time for the request itself.
+            let limit = self.deadline.duration_since(Instant::now()) / 4;
+            let listing = tokio::time::timeout(limit, self.changes_of(&spec.git_target_ref));
+            let changes = listing.await.ok().and_then(|(changes, _)| changes);
             earlier = Some(changes.map(|it| it.ended()).unwrap_or_default());
         }
         let mut request = CommitRequest::new("", spec);
@@ -219,7 +222,7 @@ impl Session {
         let remedy = match status.code {
             401 => "log in again",
             403 => {
-                "check --namespace; the role edit allows this if the chart has rbac.userRoles=true"
+                "check --namespace; the role edit allows this if the operator is installed with rbac.userRoles=true"
             }
             404 => "check --namespace and --context, and that the operator's CRDs are installed",
             422 => return message.into(),

@@ -2,6 +2,7 @@ use serde_json::{Value, from_value, json};
 
 use super::outcome::Outcome;
 use crate::Exit::{Fine, NothingPending, Refused, Unconfirmed};
+use crate::test_changes::{committed, json_of_edit, partly, refused};
 
 const NOW: &str = "2026-01-01T12:00:00Z";
 
@@ -10,7 +11,7 @@ fn conditions(type_: &str, text: &str) -> Value {
     text.split_once(' ').map(condition).into_iter().collect()
 }
 
-/// Ann's save at noon. Conditions are `STATUS REASON`, and the changes of one object `HH:MM AUTHOR STATE`.
+/// Ann's `save --all` at noon. Conditions are `STATUS REASON`, and the changes of one object `HH:MM AUTHOR STATE`.
 fn outcome(ready: &str, in_sync: &str, changes: &[&str]) -> Outcome {
     let request = json!({
         "metadata": {"name": "save-x", "namespace": "shop", "creationTimestamp": NOW},
@@ -40,7 +41,7 @@ fn outcome(ready: &str, in_sync: &str, changes: &[&str]) -> Outcome {
 
 #[test]
 #[rustfmt::skip]
-fn a_save_succeeds_only_if_it_saved_edits_and_nothing_is_known_to_be_missing() {
+fn a_save_of_all_succeeds_only_if_it_saved_edits_and_nothing_is_known_to_be_missing() {
     let (saved, late, synced) = ("True Committed", "True NoWindow", "True Succeeded");
     for (ready, in_sync, changes, verdict, words) in [
         (saved, synced, &[][..], Fine, "pushed abc to main"),
@@ -69,6 +70,58 @@ fn a_save_succeeds_only_if_it_saved_edits_and_nothing_is_known_to_be_missing() {
     for rejected in ["True AuthorUnresolved", "False NotAllowed", "True FromALaterVersion"] {
         assert!(outcome(rejected, synced, &[]).verdict().is_err(), "{rejected}");
     }
+}
+
+/// Ann's plain save beside a colleague's unwritten change. Each edit has its seconds before noon, its field, its status,
+/// and whether it was pending.
+fn own_outcome(ready: &str, edits: &[(i64, &str, &Value, bool)]) -> Outcome {
+    let noon = NOW.parse::<jiff::Timestamp>().unwrap().as_second();
+    let items = edits
+        .iter()
+        .map(|(age, field, status, _)| json_of_edit(noon - age, &[*field], status));
+    let ended = edits.iter().filter(|(.., was_pending)| !was_pending);
+    Outcome {
+        changes: from_value(json!({"items": Vec::from_iter(items)})).unwrap(),
+        earlier: Some(ended.map(|(age, ..)| (noon - age).to_string()).collect()),
+        ..outcome(ready, "False ChangesNotWritten", &[])
+    }
+}
+
+#[test]
+#[rustfmt::skip]
+fn a_plain_save_fails_only_for_its_own_edits() {
+    let (saved, late) = ("True Committed", "True NoWindow");
+    let (pushed, refusal, unwatched) = (&committed("abc"), &refused("Autoscaled"), &refused("NotWatched"));
+    for (ready, edits, verdict) in [
+        (saved, [(9, ".a", refusal, false), (5, ".b", pushed, true)], Fine),
+        (saved, [(9, ".a", refusal, true), (5, ".b", pushed, true)], Refused),
+        (saved, [(9, ".a", refusal, true), (5, ".a", pushed, true)], Fine),
+        (saved, [(9, ".a", pushed, true), (5, ".b", refusal, false)], Refused),
+        (saved, [(9, ".a", unwatched, false), (5, ".b", pushed, true)], Refused),
+        (saved, [(60, ".a", unwatched, false), (5, ".b", pushed, true)], Fine),
+        (late, [(60, ".a", pushed, false), (30, ".b", refusal, false)], Refused),
+        (late, [(60, ".a", refusal, false), (30, ".b", pushed, false)], NothingPending),
+    ] {
+        let outcome = own_outcome(ready, &edits);
+        assert_eq!(outcome.verdict().unwrap(), verdict, "{:#?}", outcome.report());
+    }
+}
+
+#[test]
+fn each_field_is_listed_with_its_own_result() {
+    let status = partly(&[
+        (".memory", committed("abc")),
+        (".cpu", committed("abc")),
+        (".replicas", refused("Autoscaled")),
+    ]);
+    let outcome = own_outcome("True Committed", &[(5, ".memory", &status, true)]);
+    assert_eq!(
+        outcome.report()[2..4],
+        [
+            "  11:59:55Z deployment/web in shop by ann: not committed (replicas); because of Autoscaled; do this",
+            "  11:59:55Z deployment/web in shop by ann: committed as abc (memory, cpu)",
+        ]
+    );
 }
 
 #[test]

@@ -4,8 +4,11 @@ use crds::views::change::FieldValues;
 use serde_json::Value;
 
 use super::edits::Edit;
-use super::table::{shortened, table};
+use super::row::Row;
+use super::table::{shortened, table_with_whole_columns};
 use super::text::Layout;
+use crate::field_names;
+use crate::result::Whereabouts as _;
 
 /// How many edits are listed without `--all`.
 const MAX_EDITS: usize = 20;
@@ -15,29 +18,36 @@ const MAX_VALUE_WIDTH: usize = 30;
 impl Layout {
     pub(super) fn edits(&self, edits: &[Edit], is_trial: bool) -> Vec<String> {
         let is_shortened = |position: usize| !self.lists_all && position + MAX_EDITS < edits.len();
-        let shown = edits.iter().enumerate().filter(|(position, edit)| {
-            edit.differs || edit.awaits_return() || !is_shortened(*position)
-        });
+        let shown = edits
+            .iter()
+            .enumerate()
+            .filter(|(position, edit)| edit.needs_attention() || !is_shortened(*position));
         let shown = Vec::from_iter(shown.map(|(_, edit)| edit));
         if shown.is_empty() {
             return Vec::new();
         }
 
-        let cells = shown.iter().map(|edit| self.cells(edit, is_trial));
+        let rows = shown
+            .iter()
+            .flat_map(|edit| edit.rows.iter().map(move |row| (edit, row)));
+        let cells = rows.map(|(edit, row)| self.cells(edit, row, is_trial));
         let headings = ["OBJECT", "CHANGE", "AUTHOR", "RESULT", "AGE"];
-        let mut rows = table(headings, cells, self.width).into_iter();
-        let (mut lines, mut last_explanation) = (Vec::from_iter(rows.next()), String::new());
-        for (row, edit) in rows.zip(&shown) {
-            lines.push(row);
-            lines.extend(self.result(edit).1.map(|url| format!("  {url}")));
-            let scope = format!(" -n {}", edit.subject.namespace());
-            let explanation = edit.notes(scope.trim_end_matches(" -n ")).join("; ");
-            if !explanation.is_empty() && explanation == last_explanation {
-                lines.push("  as above".to_owned());
-            } else if !explanation.is_empty() {
-                lines.extend(self.wrapped(vec![format!("  {explanation}")]));
+        let mut table =
+            table_with_whole_columns(headings, &["RESULT"], cells, self.width).into_iter();
+        let (mut lines, mut last_explanation) = (Vec::from_iter(table.next()), String::new());
+        for edit in &shown {
+            let object = format!("{} -n {}", edit.subject.operand(), edit.subject.namespace());
+            for row in &edit.rows {
+                lines.extend(table.next());
+                lines.extend(self.result(row).1.map(|url| format!("  {url}")));
+                let explanation = row.notes(object.trim_end_matches(" -n ")).join("; ");
+                if !explanation.is_empty() && explanation == last_explanation {
+                    lines.push("  as above".to_owned());
+                } else if !explanation.is_empty() {
+                    lines.extend(self.wrapped(vec![format!("  {explanation}")]));
+                }
+                last_explanation = explanation;
             }
-            last_explanation = explanation;
             if self.shows_diffs || is_trial {
                 lines.extend(edit.diff.lines().map(|line| format!("    {line}")));
             }
@@ -56,45 +66,41 @@ impl Layout {
         lines
     }
 
-    fn cells(&self, edit: &Edit, is_trial: bool) -> [String; 5] {
+    fn cells(&self, edit: &Edit, row: &Row, is_trial: bool) -> [String; 5] {
         let namespace =
             (is_trial || self.names_namespaces).then(|| format!("{} ", edit.subject.namespace()));
-        let seconds = edit
-            .time
-            .as_ref()
-            .map(|it| self.now.as_second() - it.0.as_second());
         [
             namespace.unwrap_or_default() + &edit.subject.operand(),
-            self.change(edit),
+            self.change(edit, &row.part.fields),
             edit.author.clone().unwrap_or_else(|| "-".to_owned()),
-            self.result(edit).0,
-            seconds.map_or_else(|| "-".to_owned(), age),
+            self.result(row).0,
+            edit.age(self.now).map_or_else(|| "-".to_owned(), age),
         ]
     }
 
     /// On a terminal, a URL gets a line of its own, so that it is not shortened.
-    fn result(&self, edit: &Edit) -> (String, Option<String>) {
-        let result = edit.result();
+    fn result(&self, row: &Row) -> (String, Option<String>) {
+        let result = row.part.status.words();
         match result.split_once(": ").filter(|_| self.width.is_some()) {
             Some((words, url)) => (words.to_owned(), Some(url.to_owned())),
             None => (result, None),
         }
     }
 
-    fn change(&self, edit: &Edit) -> String {
+    fn change(&self, edit: &Edit, fields: &[String]) -> String {
         let count = if self.is_wide { usize::MAX } else { MAX_FIELDS };
         let describe = |field: &String| {
             let name = match self.is_wide {
                 true => field.clone(),
-                false => short_name(field),
+                false => field_names::short(field),
             };
             match edit.values.iter().find(|it| it.field == *field) {
                 Some(values) => self.with_value(name, values),
                 None => name,
             }
         };
-        let mut names = Vec::from_iter(edit.fields.iter().take(count).map(describe));
-        names.extend((edit.fields.len() > count).then(|| "...".to_owned()));
+        let mut names = Vec::from_iter(fields.iter().take(count).map(describe));
+        names.extend((fields.len() > count).then(|| "...".to_owned()));
         match (&edit.operation, names.is_empty()) {
             (Some(operation), true) => format!("({})", operation.to_lowercase()),
             (None, true) => "-".to_owned(),
@@ -130,22 +136,6 @@ impl Layout {
     }
 }
 
-/// Returns the last name of a path, or that of its variable.
-fn short_name(field: &str) -> String {
-    if let Some((_, rest)) = field.split_once(".env[name=") {
-        let name = rest.split(']').next().unwrap_or_default();
-        return format!("env {}", name.replace('"', ""));
-    }
-    if let Some((_, resource)) = field.split_once("].resources.") {
-        return resource.to_owned();
-    }
-    let last = match field.strip_suffix("\"]") {
-        Some(quoted) => quoted.rsplit('"').next(),
-        None => field.rsplit('.').next(),
-    };
-    last.unwrap_or(field).to_owned()
-}
-
 fn age(seconds: i64) -> String {
     match seconds.max(0) {
         seconds @ ..120 => format!("{seconds}s"),
@@ -160,7 +150,71 @@ mod tests {
 
     use super::*;
     use crate::status::StatusReport;
+    use crate::test_changes::{at, committed, edit, partly, refused, with};
     use jiff::Timestamp;
+
+    fn terminal(width: usize, now: Timestamp) -> Layout {
+        Layout {
+            lists_all: false,
+            shows_diffs: true,
+            is_wide: false,
+            names_namespaces: false,
+            width: Some(width),
+            now,
+        }
+    }
+
+    fn report_of(fields: &[&str], status: &Value) -> StatusReport {
+        StatusReport {
+            edits: super::super::edits::join(&[edit(0, fields, status)], &[], at(5)),
+            ..StatusReport::default()
+        }
+    }
+
+    #[test]
+    fn fields_share_a_row_only_if_they_share_a_result_and_its_reason() {
+        let results = [
+            (".memory", committed("abc")),
+            (".replicas", refused("Autoscaled")),
+            (".cpu", committed("abc")),
+            (".url", refused("SuppliedByApplier")),
+        ];
+        let status = with(partly(&results), &json!({"keptUntil": "noon"}));
+        let report = report_of(&[".memory", ".replicas", ".cpu", ".url"], &status);
+
+        let expected = "\
+OBJECT          CHANGE           AUTHOR  RESULT            AGE
+deployment/web  memory=2, cpu=2  ann     committed as abc  5s
+  kept live until noon at least; a sync does not remove it, so undo the edit to take it back
+deployment/web  replicas=2       ann     not committed     5s
+  because of Autoscaled; do this
+deployment/web  url=2            ann     not committed     5s
+  because of SuppliedByApplier; do this
+";
+        assert_eq!(terminal(100, at(5)).text(&report), expected);
+
+        let edits = &json!(report)["edits"];
+        assert_eq!(edits.as_array().unwrap().len(), 1);
+        assert_eq!(edits[0]["result"], "PartlyCommitted");
+        assert_eq!(
+            edits[0]["fieldResults"][0],
+            json!({"field": ".memory", "state": "Pushed", "result": "Committed", "commit": "abc", "deployed": false, "reverted": false, "lost": false})
+        );
+    }
+
+    #[test]
+    fn the_result_is_never_shortened() {
+        let status = json!({"state": "NotWritten", "result": "Replaced", "commit": "6c2361a"});
+        let field = format!(".{}", "long".repeat(20));
+        for width in [100, 60] {
+            let text = terminal(width, at(5)).text(&report_of(&[&field], &status));
+            assert!(
+                text.contains("replaced, partly committed as 6c2361a"),
+                "{text}"
+            );
+            assert!(text.lines().all(|it| it.chars().count() <= 100), "{text}");
+        }
+    }
 
     #[test]
     fn an_editor_sees_each_result_with_its_remedy_within_the_width() {
@@ -191,14 +245,7 @@ mod tests {
             edits: super::super::edits::join(&changes, &[], Timestamp::UNIX_EPOCH),
             ..StatusReport::default()
         };
-        let layout = Layout {
-            lists_all: false,
-            shows_diffs: true,
-            is_wide: false,
-            names_namespaces: false,
-            width: Some(80),
-            now: "2027-01-01T00:00:40Z".parse().unwrap(),
-        };
+        let layout = terminal(80, "2027-01-01T00:00:40Z".parse().unwrap());
 
         let expected = "\
 OBJECT          CHANGE                      AUTHOR  RESULT                   AGE

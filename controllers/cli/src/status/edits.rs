@@ -1,15 +1,17 @@
 //! Joins GitChanges, refusals and previews into what became of each edit. Pure.
 
-use crds::views::change::{self, EditResult, FieldValues, State};
+use crds::views::change::{EditResult, FieldValues, State};
 use crds::views::{GitChange, ObjectRef, PlacementPreview, RefusalExplanation};
 use jiff::Timestamp;
 use kube::api::ObjectMeta;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use super::field_results::FieldResult;
+use super::row::Row;
 use super::values::{self, ReportedValues};
-use crate::commands::own_name;
-use crate::result::Whereabouts as _;
+use crate::parts::Part;
+use crate::result::{Whereabouts as _, sequence};
 
 /// One edit, or one difference whose edit is not known any more.
 #[derive(Default, Serialize, JsonSchema)]
@@ -22,7 +24,7 @@ pub(super) struct Edit {
     /// Create, Update or Delete. Absent for a difference.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) operation: Option<String>,
-    pub(super) fields: Vec<String>,
+    fields: Vec<String>,
     /// Their old and new values, as far as those may be shown.
     #[serde(
         skip_serializing_if = "Vec::is_empty",
@@ -30,8 +32,11 @@ pub(super) struct Edit {
     )]
     #[schemars(with = "Vec<ReportedValues>")]
     pub(super) values: Vec<FieldValues>,
+    /// The result of each field, which the other keys summarize. Absent if the operator gives only the summary.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    field_results: Vec<FieldResult>,
     #[serde(skip)]
-    at: change::Status,
+    pub(super) rows: Vec<Row>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) author: Option<String>,
     /// When it was received, or found to be lost.
@@ -59,13 +64,13 @@ pub(super) struct Edit {
     /// Whether it was reverted before it reached Git, or its object is not watched.
     lost: bool,
     /// Whether it is not written, and the object still differs from Git for that reason.
-    pub(super) differs: bool,
+    differs: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) reason: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) message: Option<String>,
+    message: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) remedy: Option<String>,
+    remedy: Option<String>,
     /// The objects in its namespace that its Helm value changes too.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     side_effects: Vec<String>,
@@ -85,34 +90,37 @@ impl Edit {
             subject: object.clone(),
             object: object.to_string(),
             time: metadata.creation_timestamp.clone(),
+            rows: vec![Row::of_difference(Part::default())],
             ..Self::default()
         }
     }
 
     fn of_refusal(view: &RefusalExplanation) -> Option<Self> {
         let refusal = &view.status.refusal;
-        Some(Self {
+        let mut edit = Self {
             fields: view.status.fields.clone(),
             author: view.spec.author.clone(),
             differs: true,
             reason: Some(refusal.reason.clone()),
-            message: Some(refusal.message.clone()),
-            remedy: Some(refusal.remedy.clone()),
             ..Self::new(&view.metadata, view.spec.subject.object.as_ref()?)
-        })
+        };
+        for row in &mut edit.rows {
+            row.part.fields.clone_from(&view.status.fields);
+            row.differs = true;
+        }
+        edit.explain(Some(&refusal.message), Some(&refusal.remedy));
+        Some(edit)
     }
 
     fn of_change(change: &GitChange) -> Option<Self> {
         let (spec, status) = (&change.spec, &change.status);
-        let reason = status.reason.as_deref();
-        // A pending edit with a cause is held up, for example by a failing push or a build that cannot be read.
-        let is_held_up = status.state == State::Pending && reason.is_some();
+        let rows = Row::all_of(change);
         Some(Self {
             operation: Some(spec.operation.clone()),
             fields: spec.fields.clone(),
             values: spec.values.clone(),
             author: spec.author.clone(),
-            at: status.clone(),
+            field_results: status.fields.iter().map(FieldResult::of).collect(),
             state: status.state,
             result: status.result,
             commit: status.commit.clone(),
@@ -121,7 +129,8 @@ impl Edit {
             kept_until: status.kept_until.clone(),
             reverted: status.reverted == Some(true),
             lost: status.is_lost(),
-            differs: is_held_up || (reason == Some("WriterStopped") && !status.has_ended()),
+            differs: rows.iter().any(|row| row.differs),
+            rows,
             reason: status.reason.clone(),
             message: status.message.clone(),
             remedy: status.remedy.clone(),
@@ -131,79 +140,53 @@ impl Edit {
         })
     }
 
+    pub(super) fn needs_attention(&self) -> bool {
+        self.rows.iter().any(Row::needs_attention)
+    }
+
+    /// Returns how many seconds ago it was received.
+    pub(super) fn age(&self, now: Timestamp) -> Option<i64> {
+        Some(now.as_second() - self.time.as_ref()?.0.as_second())
+    }
+
+    /// Replaces the operator's texts, for all fields.
+    fn explain(&mut self, message: Option<&str>, remedy: Option<&str>) {
+        (self.message, self.remedy) = (message.map(str::to_owned), remedy.map(str::to_owned));
+        for row in &mut self.rows {
+            row.part.status.message.clone_from(&self.message);
+            row.part.status.remedy.clone_from(&self.remedy);
+        }
+    }
+
     /// An editor cannot read the conditions that say why a push fails.
     fn note_if_overdue(&mut self, now: Timestamp) {
-        let is_old = self
-            .time
-            .as_ref()
-            .is_some_and(|time| now.as_second() - time.0.as_second() > OVERDUE_SECONDS);
+        let is_old = self.age(now).is_some_and(|age| age > OVERDUE_SECONDS);
         if self.state == State::Pending && self.reason.is_none() && is_old {
             self.differs = true;
-            self.message = Some(
-                "it should have been pushed by now, unless the target has a long commit window"
-                    .to_owned(),
+            self.rows.iter_mut().for_each(|row| row.differs = true);
+            self.explain(
+                Some(
+                    "it should have been pushed by now, unless the target has a long commit window",
+                ),
+                Some("ask an administrator to run kubectl reverser status"),
             );
-            self.remedy = Some("ask an administrator to run kubectl reverser status".to_owned());
         }
     }
 
-    /// Returns whether it is missing from the cluster while Git does not have it yet.
-    pub(super) fn awaits_return(&self) -> bool {
-        self.reverted && matches!(self.state, State::Pending | State::Proposed)
-    }
-
-    /// Returns what its editor has to know beyond its result. `scope` has the flags that she needs to name the object.
-    pub(super) fn notes(&self, scope: &str) -> Vec<String> {
-        let mut notes = Vec::new();
-        let command =
-            |name: &str| format!("{} {name} {}{scope}", own_name(), self.subject.operand());
-        if self.differs || self.at.needs_explanation() {
-            notes.extend(self.message.iter().chain(&self.remedy).cloned());
+    /// Marks the fields that a refusal is about. Returns false if it has none.
+    fn note_refusal(&mut self, refusal: &RefusalExplanation) -> bool {
+        if Some(&self.subject) != refusal.spec.subject.object.as_ref() {
+            return false;
         }
-        if let Some(advice) = self.at.advice_after_rollback() {
-            notes.push(advice);
-        } else if self.at.is(EditResult::NotDeployed) {
-            notes.push(format!(
-                "its applier fails on that commit; if the edit is the cause, run {}",
-                command("undo")
-            ));
+        let mut has_any = false;
+        for row in &mut self.rows {
+            let status = &row.part.status;
+            if status.reason.as_ref() == Some(&refusal.status.refusal.reason) && !status.is_lost() {
+                (row.differs, has_any) = (true, true);
+            }
         }
-        if self.changes_only_an_order() && !self.at.has_ended() {
-            notes.push(format!(
-                "it has changed only an order; if it was meant to take an edit back, run {}",
-                command("undo")
-            ));
-        }
-        if !self.side_effects.is_empty() {
-            notes.push(format!(
-                "the commit also changes {}",
-                self.side_effects.join(", ")
-            ));
-        }
-        if let Some(until) = self.kept_until.as_ref().filter(|_| !self.at.has_ended()) {
-            let way_out = match self.state {
-                State::Proposed => "undo the edit or close its pull request",
-                _ if self.waits_without_old_values() => "set the old value again",
-                _ => "undo the edit",
-            };
-            notes.push(format!("kept live until {until} at least; a sync does not remove it, so {way_out} to take it back"));
-        }
-        notes
-    }
-
-    /// `undo` needs the old values, which are recorded only once a plan has checked them for secrets.
-    fn waits_without_old_values(&self) -> bool {
-        let is_masked = |values: &FieldValues| values.old_masked == Some(true);
-        let lacks_values = self.values.is_empty() || self.values.iter().any(is_masked);
-        self.state == State::Pending && self.reason.is_some() && lacks_values
-    }
-
-    fn changes_only_an_order(&self) -> bool {
-        !self.values.is_empty() && self.values.iter().all(FieldValues::is_reorder)
-    }
-
-    pub(super) fn result(&self) -> String {
-        self.at.words()
+        self.differs |= has_any;
+        has_any
     }
 }
 
@@ -213,19 +196,18 @@ pub(super) fn join(
     refusals: &[RefusalExplanation],
     now: Timestamp,
 ) -> Vec<Edit> {
-    let mut edits = Vec::from_iter(changes.iter().filter_map(Edit::of_change));
-    edits.sort_by_key(|edit| edit.time.clone());
+    let mut changes = Vec::from_iter(changes);
+    changes.sort_by_key(|change| sequence(change));
+    let mut edits = Vec::from_iter(changes.into_iter().filter_map(Edit::of_change));
     edits.iter_mut().for_each(|edit| edit.note_if_overdue(now));
 
     for refusal in refusals {
-        let is_its_edit = |edit: &&mut Edit| {
-            Some(&edit.subject) == refusal.spec.subject.object.as_ref()
-                && edit.reason.as_ref() == Some(&refusal.status.refusal.reason)
-                && !edit.lost
-        };
-        match edits.iter_mut().rfind(is_its_edit) {
-            Some(edit) => edit.differs = true,
-            None => edits.extend(Edit::of_refusal(refusal)),
+        if !edits
+            .iter_mut()
+            .rev()
+            .any(|edit| edit.note_refusal(refusal))
+        {
+            edits.extend(Edit::of_refusal(refusal));
         }
     }
     edits
@@ -252,18 +234,15 @@ pub(super) fn of_trial(changes: &[GitChange], previews: &[PlacementPreview]) -> 
             if !preview.status.diff.is_empty() {
                 edit.diff.clone_from(&preview.status.diff);
             }
-            if let Some(message) = &preview.status.message {
-                edit.message = Some(format!("it would not be committed: {message}"));
-                edit.remedy = None;
-                continue;
-            }
-            (edit.message, edit.remedy) = (None, None);
+            let refusal = preview.status.message.as_ref();
+            let message = refusal.map(|it| format!("it would not be committed: {it}"));
+            edit.explain(message.as_deref(), None);
         }
     }
     // The remaining remedies are those of `Suspended`, which is no news in a trial. A refusal from a preview has none,
     // so its message stays.
     for edit in edits.iter_mut().filter(|edit| edit.remedy.is_some()) {
-        (edit.message, edit.remedy) = (None, None);
+        edit.explain(None, None);
     }
     edits
 }

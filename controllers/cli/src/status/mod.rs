@@ -2,8 +2,11 @@
 
 mod edit_rows;
 mod edits;
+mod field_results;
+mod losses;
 mod overrides;
 mod report;
+mod row;
 mod table;
 mod text;
 mod values;
@@ -19,6 +22,7 @@ use kube::ResourceExt as _;
 use kube::api::ListParams;
 use model::Namespace;
 
+use self::edits::Edit;
 use self::report::{Reading, TargetViews};
 pub(crate) use self::report::{StatusReport, entries_of};
 use self::text::Layout;
@@ -34,7 +38,7 @@ const CODES: &str = "Exit codes:
   1  failed, or there is no GitTarget and no edit
   2  invalid input or kubeconfig
   3  a target is not Ready, such a change is not written, an override keeps a commit from your objects,
-     or the operator does not answer";
+     a listed edit of yours is lost or rolled back, or the operator does not answer";
 
 /// Arguments of `status`.
 #[derive(Debug, Clone, Args)]
@@ -239,7 +243,8 @@ fn of_all_namespaces(cluster: &Cluster) -> Result<Found, Problem> {
         let refusals = views::everywhere(cluster, "refusalexplanations")?;
         anyhow::Ok(edits::join(&changes, &refusals, jiff::Timestamp::now()))
     };
-    let edits = read().map_err(|error| views::unanswered(&error, "all namespaces"))?;
+    let mut edits = read().map_err(|error| views::unanswered(cluster, &error, "all namespaces"))?;
+    mark_own_losses(cluster, &mut edits);
     Ok(match edits.is_empty() {
         true => Found::NoEdits("No recent edits in any namespace.".to_owned()),
         false => Found::Report(StatusReport {
@@ -265,14 +270,15 @@ fn of_namespace(
             overrides,
         ))
     };
-    let (mut edits, mut overrides) =
-        read().map_err(|error| views::unanswered(&error, &format!("namespace {namespace}")))?;
+    let (mut edits, mut overrides) = read()
+        .map_err(|error| views::unanswered(cluster, &error, &format!("namespace {namespace}")))?;
 
     edits.retain(|edit| {
         object.is_none_or(|object| {
             (&object.kind, &object.name) == (&edit.subject.kind, &edit.subject.name)
         })
     });
+    mark_own_losses(cluster, &mut edits);
     // Only a render would tell which objects a Helm value reaches.
     overrides.retain(|it| {
         let is_release = it.subject.kind == model::overrides::Override::RELEASE;
@@ -293,6 +299,13 @@ fn of_namespace(
         overrides,
         ..StatusReport::default()
     }))
+}
+
+fn mark_own_losses(cluster: &Cluster, edits: &mut [Edit]) {
+    if losses::exist(edits) {
+        let user = cluster.username().ok();
+        losses::mark_own(edits, user.as_deref(), jiff::Timestamp::now());
+    }
 }
 
 /// Returns the targets that may be listed, and whether those are all of the cluster.

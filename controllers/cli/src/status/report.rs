@@ -299,10 +299,7 @@ impl StatusReport {
         self.targets
             .iter()
             .all(|target| target.ready && target.in_sync != Some(false))
-            && !self
-                .edits
-                .iter()
-                .any(|edit| edit.differs || edit.awaits_return())
+            && !self.edits.iter().any(Edit::needs_attention)
             && !(self.targets.is_empty() && self.overrides.iter().any(|it| it.blocking))
     }
 }

@@ -10,15 +10,27 @@ pub(super) fn table<const N: usize>(
     cells: impl Iterator<Item = [String; N]>,
     limit: Option<usize>,
 ) -> Vec<String> {
+    table_with_whole_columns(headings, &[], cells, limit)
+}
+
+/// The same. The columns with the headings in `whole` are never shortened.
+pub(super) fn table_with_whole_columns<const N: usize>(
+    headings: [&str; N],
+    whole: &[&str],
+    cells: impl Iterator<Item = [String; N]>,
+    limit: Option<usize>,
+) -> Vec<String> {
     let rows = Vec::from_iter(std::iter::once(headings.map(str::to_owned)).chain(cells));
     let mut widths: [usize; N] = std::array::from_fn(|column| {
         let lengths = rows.iter().map(|row| row[column].chars().count());
         lengths.max().unwrap_or(0)
     });
     while limit.is_some_and(|it| widths.iter().sum::<usize>() + GAP * (N - 1) > it)
-        && let Some(widest) = widths.iter_mut().max().filter(|it| **it > MIN_WIDTH)
+        && let Some(widest) = (0..N)
+            .filter(|column| widths[*column] > MIN_WIDTH && !whole.contains(&headings[*column]))
+            .max_by_key(|column| widths[*column])
     {
-        *widest -= 1;
+        widths[widest] -= 1;
     }
 
     let line = |row: &[String; N]| {

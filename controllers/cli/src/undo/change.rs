@@ -14,24 +14,9 @@ pub(crate) enum Action {
 /// The change of one field.
 #[derive(PartialEq)]
 pub(super) struct Step {
-    field: FieldPath,
+    pub(super) field: FieldPath,
     from: Option<Value>,
     to: Option<Value>,
-}
-
-/// Why the record of an edit does not suffice.
-pub(super) fn gap_in(edit: &Spec, action: Action) -> Option<String> {
-    if edit.has_all_fields != Some(true) || edit.values.is_empty() {
-        return Some("its values are not recorded, as for a Secret or a credential".to_owned());
-    }
-    let is_masked = |it: &&FieldValues| {
-        it.new_masked == Some(true) || (action == Action::Undo && it.old_masked == Some(true))
-    };
-    let masked = edit.values.iter().find(is_masked)?;
-    Some(format!(
-        "a value of {} is not recorded, because it may be secret or is too large",
-        masked.field
-    ))
 }
 
 /// Changes an object for edits that are given oldest first. Returns the fields that have changed.
@@ -46,18 +31,38 @@ pub(super) fn apply(
     }
 
     let (before, mut fields) = (object.clone(), Vec::new());
-    for edit in edits {
-        for field in apply_one(object, edit, action)? {
+    for (position, edit) in edits.iter().enumerate() {
+        for field in apply_one(object, edit, &edits[position + 1..], action)? {
             fields.extend((!fields.contains(&field)).then_some(field));
         }
     }
 
-    let steps = fields.into_iter().map(|field| Step {
+    let is_part_of_another =
+        |field: &FieldPath| fields.iter().any(|it| it != field && field.starts_with(it));
+    let outermost = fields.iter().filter(|field| !is_part_of_another(field));
+    let steps = outermost.map(|field| Step {
         from: field.get(&before).cloned(),
         to: field.get(object).cloned(),
-        field,
+        field: field.clone(),
     });
     Ok(steps.filter(|step| step.from != step.to).collect())
+}
+
+/// Returns whether a field already has the value that it would have after the remaining edits.
+fn has_final_value(object: &Value, field: &FieldPath, remaining: &[&Spec], action: Action) -> bool {
+    let mut last_first = remaining.iter().rev().flat_map(|edit| &edit.values);
+    let last = last_first.find_map(|values| {
+        let path: FieldPath = values.field.parse().ok()?;
+        field.overlaps(&path).then_some((path, values))
+    });
+    last.is_some_and(|(path, values)| {
+        let [old, new] = values.parsed();
+        let wanted = match action {
+            Action::Undo => old,
+            Action::Repeat => new,
+        };
+        field.starts_with(&path) && path.get(object) == wanted.as_ref()
+    })
 }
 
 fn place_of(values: &FieldValues) -> Option<Place> {
@@ -65,12 +70,20 @@ fn place_of(values: &FieldValues) -> Option<Place> {
     position.or(values.new_parents.map(Place::NewParents))
 }
 
-/// Returns the fields of the edit.
-fn apply_one(object: &mut Value, edit: &Spec, action: Action) -> Result<Vec<FieldPath>, String> {
+/// Returns the fields that it has set. `remaining` are the edits that are applied after this one.
+fn apply_one(
+    object: &mut Value,
+    edit: &Spec,
+    remaining: &[&Spec],
+    action: Action,
+) -> Result<Vec<FieldPath>, String> {
     let (mut fields, mut places) = (Vec::new(), Vec::new());
     for values in &edit.values {
         let name = &values.field;
         let field: FieldPath = name.parse().map_err(|error| format!("{name}: {error}"))?;
+        if has_final_value(object, &field, remaining, action) {
+            continue;
+        }
         let (live, [old, new]) = (field.get(object), values.parsed());
         let wanted = match action {
             Action::Undo if live == new.as_ref() || live == old.as_ref() => old,
@@ -201,6 +214,16 @@ mod tests {
         assert_eq!(both, Ok(pod("web", "web:1", &json!([]))));
         let only_first = result(live, &[&first], Action::Undo);
         assert_eq!(only_first, Err(format!("{IMAGE} has changed since")));
+    }
+
+    #[test]
+    fn a_field_of_several_edits_may_already_have_its_final_value() {
+        let first = edit(&[(".args", json!(["a"]), json!(["b"]))]);
+        let second = edit(&[(".args", json!(["b"]), json!(["c"]))]);
+        for (action, live) in [(Action::Undo, "a"), (Action::Repeat, "c")] {
+            let live = json!({"args": [live]});
+            assert_eq!(result(live.clone(), &[&first, &second], action), Ok(live));
+        }
     }
 
     #[test]

@@ -1,25 +1,30 @@
 //! `undo` and `repeat`: edit an object from the record of an earlier edit, as the user. The operator only sees an edit.
 //!
-//! `record` chooses the edits, and `change` works out the new object.
+//! `fix` chooses the edits, `obstacle` and `gap` check their records, `change` works out the new object, and `in_git`
+//! checks that Git would follow.
 
 mod change;
-mod record;
+mod fix;
+mod gap;
+mod in_git;
+mod obstacle;
 
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
 use clap::Args;
 use crds::views::GitChange;
-use crds::views::change::State;
-use kube::api::{GetParams, Patch, PatchParams, PostParams, Request};
+use kube::api::{GetParams, Patch, PatchParams};
 use model::{Namespace, ObjectName, ServedType};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub(crate) use self::change::Action;
-use self::record::Choice;
+use self::change::Step;
+use self::fix::Choice;
+pub(crate) use self::gap::Gap;
+use self::obstacle::{Names, Obstacle};
 use crate::cluster::{Cluster, KubeconfigFlags, Rejection, collection};
 use crate::pause::{one_object, served_type};
-use crate::result::Whereabouts as _;
 use crate::{Exit, Problem, complain, print, prompt, views};
 
 /// Every target takes a manager of kubectl for an editor.
@@ -30,13 +35,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// A rollout changes the status of its object several times a second.
 const MAX_ATTEMPTS: usize = 10;
 
-const CODES: &str = "Exit codes:
+const CODES: &str = "A fix is your edits of the object in one commit, or in the open commit window. An edit without a
+commit belongs to the fix of your edit next to it, if they are at most 15 seconds apart.
+
+Exit codes:
   0  the object is changed, or needs no change
   1  failed
   2  invalid input or kubeconfig
   3  nothing is changed: no such edit is known, a value is not recorded, the field has changed since,
-     the edit to undo is rolled back and only in Git,
-     or the edit to repeat has yielded to a commit that is not deployed yet
+     the fix to undo is reverted and still on its way or only in Git,
+     or the fix to repeat is still live and not committed
   4  nothing is changed, because you have not confirmed it";
 
 /// Arguments of `undo`.
@@ -46,9 +54,12 @@ pub struct Arguments {
     /// The object, as TYPE/NAME or TYPE NAME.
     #[arg(value_name = "OBJECT", required = true, num_args = 1..=2)]
     object: Vec<String>,
-    /// The object's edits in this commit, by anybody, instead of your last one.
+    /// The object's edits in this commit, by anybody, instead of your last fix.
     #[arg(long, value_name = "ID", value_parser = commit)]
     commit: Option<String>,
+    /// Only your last edit of the object, instead of the whole fix.
+    #[arg(long, conflicts_with = "commit")]
+    last: bool,
     /// Do not ask.
     #[arg(short, long)]
     yes: bool,
@@ -90,6 +101,12 @@ struct Object<'a> {
     name: &'a ObjectName,
 }
 
+/// The recent changes of a namespace, oldest first.
+struct History {
+    of_object: Vec<GitChange>,
+    of_others: Vec<GitChange>,
+}
+
 pub(crate) fn undo(arguments: &Arguments) -> Result<Exit, Problem> {
     run(Action::Undo, arguments, (None, None))
 }
@@ -120,10 +137,28 @@ fn run(
         namespace,
         name: &name,
     };
-    let edits = match source.edits(action, arguments.commit.as_deref())? {
-        Ok(edits) => edits,
+    let user = match arguments.commit {
+        Some(_) => String::new(),
+        None => cluster
+            .username()
+            .map_err(|error| anyhow!("cannot find out who you are: {error}; pass --commit"))?,
+    };
+    let choice = match &arguments.commit {
+        Some(commit) => Choice::InCommit(commit),
+        None if arguments.last => Choice::LastOf(&user),
+        None => Choice::FixOf(&user),
+    };
+    let History {
+        of_object,
+        of_others,
+    } = match source.usable_history(choice, action)? {
+        Ok(history) => history,
         Err(reason) => return Ok(stop(&reason)),
     };
+    let edits = fix::choose(&of_object, choice, action);
+    for line in fix::omissions(&edits, choice, &of_object, &of_others) {
+        complain(&line.replace(char::is_control, " "));
+    }
 
     // The paths are those of the version that the operator watches.
     if let Some(object) = edits.first().and_then(|it| it.spec.object.as_ref()) {
@@ -143,13 +178,11 @@ fn run(
     };
     let is_in_place =
         destination.cluster.server == cluster.server && destination.namespace == namespace;
-    let if_unchanged = match action {
-        Action::Repeat => record::why_not_repeatable(&edits).filter(|_| is_in_place),
-        Action::Undo => edits
-            .iter()
-            .find_map(|edit| edit.status.advice_after_rollback()),
+    // The records say nothing about what Git has for another object.
+    let disagreement = |live: &Value, steps: &[Step]| {
+        in_git::disagreement(action, &edits, &of_object, live, steps).filter(|_| is_in_place)
     };
-    destination.change(action, &edits, arguments.yes, if_unchanged.as_deref())
+    destination.change(action, &edits, arguments.yes, disagreement)
 }
 
 fn stop(reason: &str) -> Exit {
@@ -162,33 +195,26 @@ impl Object<'_> {
         format!("{}/{}", self.served.kind.to_lowercase(), self.name)
     }
 
-    /// Returns the chosen edits, oldest first, or why they cannot be used.
-    fn edits(
+    /// Returns the history once the chosen edits can be used, or why they cannot.
+    fn usable_history(
         &self,
+        choice: Choice<'_>,
         action: Action,
-        commit: Option<&str>,
-    ) -> Result<Result<Vec<GitChange>, String>, Problem> {
-        let user = match commit {
-            Some(_) => String::new(),
-            None => self.username()?,
+    ) -> Result<Result<History, String>, Problem> {
+        let operand = self.operand();
+        let names = Names {
+            operand: &operand,
+            namespace: self.namespace.as_str(),
         };
-        let choice = commit.map_or(Choice::LastOf(&user), Choice::InCommit);
         let (started, mut has_explained) = (Instant::now(), false);
         // An edit needs a moment to be listed, and the one before it must not be taken for it.
         std::thread::sleep(POLL_INTERVAL * 2);
         loop {
-            let changes = self.changes()?;
-            let chosen = record::choose(&changes, &choice, action);
-            let obstacle = self.obstacle(&chosen, action, commit.is_some());
-            let is_pending = |it: &&GitChange| {
-                it.status.state == State::Pending
-                    && !it.status.waits_for_failed_release()
-                    && it.spec.operation == "Update"
-            };
-            match obstacle {
-                None => return Ok(Ok(chosen.into_iter().cloned().collect())),
-                Some(_) if chosen.iter().any(is_pending) && started.elapsed() < PLAN_TIMEOUT => {}
-                Some(obstacle) => return Ok(Err(obstacle)),
+            let history = self.history()?;
+            match Obstacle::of(&history.of_object, choice, action, &names) {
+                None => return Ok(Ok(history)),
+                Some(obstacle) if obstacle.awaits_plan && started.elapsed() < PLAN_TIMEOUT => {}
+                Some(obstacle) => return Ok(Err(obstacle.message)),
             }
             if !std::mem::replace(&mut has_explained, true) {
                 complain(
@@ -199,85 +225,45 @@ impl Object<'_> {
         }
     }
 
-    fn obstacle(&self, edits: &[&GitChange], action: Action, has_commit: bool) -> Option<String> {
-        let (operand, namespace) = (self.operand(), self.namespace);
-        let status = format!(
-            "{} status {operand} -n {namespace}",
-            crate::commands::own_name()
-        );
-        if edits.is_empty() {
-            return Some(match has_commit {
-                true => format!("no recent edit of {operand} is in that commit; see {status}"),
-                false => format!(
-                    "no edit of {operand} is known to be your last; for another, pass --commit from {status}"
-                ),
-            });
-        }
-        edits.iter().find_map(|edit| match (edit.spec.operation.as_str(), action) {
-            ("Create", Action::Undo) => Some(format!(
-                "the edit has created the object; to delete it, run kubectl delete {operand} -n {namespace}"
-            )),
-            ("Create", Action::Repeat) => {
-                Some("the edit has created the object, whose content is not recorded; apply its manifest".to_owned())
-            }
-            ("Delete", Action::Undo) => Some(match &edit.status.commit {
-                Some(commit) => format!("the edit has deleted the object; in a clone, run git revert {commit:.7}"),
-                None => "the edit has deleted the object, and Git has no commit of that".to_owned(),
-            }),
-            ("Delete", Action::Repeat) => {
-                Some(format!("the edit has deleted the object; use kubectl delete {operand}"))
-            }
-            _ => change::gap_in(&edit.spec, action).map(|gap| match edit.status.waits_for_failed_release() {
-                true => "its values are not recorded while it waits for a failed release; use kubectl edit".to_owned(),
-                false => format!("{gap}; use kubectl edit"),
-            }),
-        })
-    }
-
-    /// Returns the object's recent changes, oldest first.
-    fn changes(&self) -> Result<Vec<GitChange>, Problem> {
+    fn history(&self) -> Result<History, Problem> {
         let namespace = self.namespace;
         let place = if self.served.namespaced {
             namespace.as_str()
         } else {
             ""
         };
-        let mut changes: Vec<GitChange> = views::about(self.cluster, "gitchanges", place)
-            .map_err(|error| views::unanswered(&error, &format!("namespace {namespace}")))?;
-        let group = |version: &str| version.rsplit_once('/').unwrap_or_default().0.to_owned();
-        changes.retain(|change| {
-            change.spec.object.as_ref().is_some_and(|it| {
-                (&it.kind, it.name.as_str()) == (&self.served.kind, self.name.as_str())
-                    && group(&it.api_version) == *self.served.type_id.group
-            })
-        });
-        // A mirror of the same object records no values.
-        if changes.iter().any(|it| it.status.result.is_some()) {
-            changes.retain(|it| it.status.result.is_some());
-        }
+        let mut changes: Vec<GitChange> =
+            views::about(self.cluster, "gitchanges", place).map_err(|error| {
+                views::unanswered(self.cluster, &error, &format!("namespace {namespace}"))
+            })?;
         changes.sort_by_key(|it| it.spec.resource_version.parse::<u64>().ok());
-        Ok(changes)
+
+        let group = |version: &str| version.rsplit_once('/').unwrap_or_default().0.to_owned();
+        let (mut of_object, of_others): (Vec<_>, Vec<_>) =
+            changes.into_iter().partition(|change| {
+                change.spec.object.as_ref().is_some_and(|it| {
+                    (&it.kind, it.name.as_str()) == (&self.served.kind, self.name.as_str())
+                        && group(&it.api_version) == *self.served.type_id.group
+                })
+            });
+        // A mirror of the same object records no values.
+        if of_object.iter().any(|it| it.status.result.is_some()) {
+            of_object.retain(|it| it.status.result.is_some());
+        }
+        Ok(History {
+            of_object,
+            of_others,
+        })
     }
 
-    fn username(&self) -> Result<String, Problem> {
-        let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
-        let request = Request::new("/apis/authentication.k8s.io/v1/selfsubjectreviews")
-            .create(&PostParams::default(), review.to_string().into_bytes());
-        let answer = self.cluster.request(request.map_err(anyhow::Error::new)?);
-        let answer = answer
-            .map_err(|error| anyhow!("cannot find out who you are: {error}; pass --commit"))?;
-        let name = answer["status"]["userInfo"]["username"].as_str();
-        Ok(name.unwrap_or_default().to_owned())
-    }
-
-    /// Shows the change, asks, and patches the version that it has read. `if_unchanged` says why it is a failure if
-    /// there is nothing to change.
+    /// Shows the change, asks, and patches the version that it has read. `disagreement` says why Git would not follow
+    /// these steps from a live object.
     fn change(
         &self,
         action: Action,
-        edits: &[GitChange],
+        edits: &[&GitChange],
         is_confirmed: bool,
-        if_unchanged: Option<&str>,
+        disagreement: impl Fn(&Value, &[Step]) -> Option<String>,
     ) -> Result<Exit, Problem> {
         let (operand, namespace) = (self.operand(), self.namespace);
         let (objects, name) = (collection(self.served, namespace), self.name.as_str());
@@ -290,16 +276,18 @@ impl Object<'_> {
                 .map_err(|error| error.context(format!("cannot read {operand} in {namespace}")))?;
             let mut wanted = live.clone();
             let steps = match change::apply(&mut wanted, &edits, action) {
-                Ok(steps) if steps.is_empty() => {
-                    if let Some(reason) = if_unchanged {
-                        return Ok(stop(reason));
-                    }
-                    return print(&format!("{operand} unchanged\n")).map(|()| Exit::Fine);
-                }
-                Ok(steps) if shown.as_ref().is_none_or(|it| *it == steps) => steps,
-                Ok(_) => return Ok(stop("somebody has changed those fields meanwhile")),
+                Ok(steps) => steps,
                 Err(reason) => return Ok(stop(&format!("{reason}; use kubectl edit"))),
             };
+            if let Some(reason) = disagreement(&live, &steps) {
+                return Ok(stop(&reason));
+            }
+            if steps.is_empty() {
+                return print(&format!("{operand} unchanged\n")).map(|()| Exit::Fine);
+            }
+            if shown.as_ref().is_some_and(|it| *it != steps) {
+                return Ok(stop("somebody has changed those fields meanwhile"));
+            }
             if shown.is_none() {
                 print(&change::preview(&steps))?;
                 let question = format!(

@@ -109,9 +109,12 @@ fn a_reverted_edit_keeps_its_lines(company: &Company) -> Result<()> {
         "reverted, not committed",
     )?;
     ensure!(status.contains("+ typed-by-hand"), "{status}");
-    company
-        .wait_to_read(ADA, &events_of("configmap/app-3"), "EditLost")
-        .map(drop)
+    company.wait_to_read(ADA, &events_of("configmap/app-3"), "EditLost")?;
+
+    // The object agrees with Git again, so only the author of the lost edit gets a failure.
+    let status = format!("{STATUS} configmap/app-3");
+    company.wait_to_read(None, &format!("{{ {status} && echo fine; }}"), "\nfine")?;
+    company.wait_to_read(ADA, &status, "exit 3").map(drop)
 }
 
 fn later_kinds_are_committed_or_reported(company: &Company) -> Result<()> {

@@ -16,4 +16,5 @@ mod repeated;
 mod rollback;
 mod two_targets;
 mod warnings;
+mod whole_fix;
 mod yielding;

@@ -76,6 +76,9 @@ fn an_unrelated_edit_waits_until_a_save_asks_for_it(company: &Company) -> Result
 fn an_edit_that_is_rolled_back_is_said_to_be_in_git(company: &Company) -> Result<()> {
     let said = company.wait_to_read(Some("ada"), STATUS_IN_ONE_LINE, "not deployed, committed")?;
     ensure!(said.contains("git revert"), "{said}");
+    let status = "kubectl reverser status -n data 2>&1 || echo exit $?";
+    let said = company.run_as("ada", status)?;
+    ensure!(said.contains("exit 3"), "{said}");
 
     let undo = "kubectl reverser undo deploy/cache -n data --yes 2>&1 || echo exit $?";
     let said = company.run_as("ada", undo)?;

@@ -64,7 +64,7 @@ fn edit_and_undo(site: &Site, score: &mut Score) -> Result<()> {
         let problem = match refusal {
             // It deletes and creates nothing, and has no value of a Secret.
             Some(text)
-                if ["has created", "has deleted", "as for a Secret"]
+                if ["has created", "has deleted", "values of a Secret"]
                     .iter()
                     .any(|it| text.contains(it)) =>
             {

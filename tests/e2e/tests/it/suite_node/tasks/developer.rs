@@ -77,9 +77,13 @@ pub(super) fn refusals(platform: &Platform) -> Result<()> {
     platform.reconcile("kustomization/web")?;
     alice.until(&status, &["deployment/web", "reverted, not committed"])?;
     // The refusal ends with the comparison that follows the revert.
-    alice.until(&format!("{status}; echo no difference"), &["no difference"])?;
-    has(&alice.follow(DEVELOPERS, "--diff")?, &[LOST])?;
-    lacks(&alice.run(&format!("{status} --all --diff"))?, &[PASSWORD])?;
+    let is_fine = format!("{status}; echo no difference");
+    platform.admin.until(&is_fine, &["no difference"])?;
+    // Its author still gets a failure, because her edit is lost.
+    let with_diff = commands(DEVELOPERS, "--diff")?;
+    has(&alice.exits_with(3, &with_diff)?, &[LOST])?;
+    let of_all = format!("{status} --all --diff");
+    lacks(&alice.exits_with(3, &of_all)?, &[PASSWORD])?;
 
     has(
         &alice.run("kubectl delete service web -n shop")?,
