@@ -17,7 +17,9 @@ use serde_json::Value;
 pub use self::digest::{DigestKey, KeyedDigest};
 use self::digest::{comparable, comparable_path};
 pub use self::edited::EditedField;
-pub use self::scope::{Requester, applier_condition, is_protectable};
+pub use self::scope::{
+    Requester, UNCOVERED_NAMESPACES, applier_condition, can_be_kept, is_protectable,
+};
 use crate::fields::{FieldPath, Ownership, copies_other_fields, copy_fields, copy_managers};
 
 /// An update that the API server is about to store, or to try.

@@ -4,6 +4,10 @@ use serde_json::json;
 
 use crate::author::MASTERS;
 use crate::resource::TypeId;
+use crate::{Namespace, ServedType};
+
+/// The namespaces whose writes are never reviewed, because the control plane depends on them.
+pub const UNCOVERED_NAMESPACES: [&str; 2] = ["kube-node-lease", "kube-system"];
 
 const SERVICE_ACCOUNT: &str = "system:serviceaccount:";
 /// How the name of Argo CD's controller ends. Its Replace names no field manager.
@@ -46,6 +50,17 @@ pub fn applier_condition() -> String {
     format!(
         "({is_service_account} && {is_argo_cd}) || (({is_service_account} || {is_master}) && {has_manager})"
     )
+}
+
+/// Returns whether an update of an object in `namespace` can be kept live. `own_namespace` is the operator's.
+pub fn can_be_kept(
+    served: &ServedType,
+    namespace: Option<&Namespace>,
+    own_namespace: Option<&Namespace>,
+) -> bool {
+    let is_covered =
+        |it: &Namespace| Some(it) != own_namespace && !UNCOVERED_NAMESPACES.contains(&it.as_str());
+    is_protectable(&served.type_id) && !served.sensitive && namespace.is_some_and(is_covered)
 }
 
 /// Returns whether objects of a namespaced type can be protected. The others decide who may do what, or what is deployed.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use applier::keep_live::{Proposal, Review};
 use attribution::admission::{Coverage, WebhookStatus, Write};
 use model::capture::FolderKind;
-use model::keep_live::{EditedField, is_protectable};
+use model::keep_live::{EditedField, can_be_kept};
 use model::{ApplierOwner, FieldPath, LiveObject, Namespace, ObjectName, ResourceId, ServedType};
 use serde_json::{Map, Value};
 use supervisor::RunningTarget;
@@ -90,11 +90,11 @@ impl Reviewer {
             WebhookStatus::NotRegistered(_)
         );
         let is_protected = has_webhook
-            && is_protectable(&object.type_id)
-            && object
-                .namespace
-                .as_ref()
-                .is_some_and(|it| *it != self.own_namespace);
+            && can_be_kept(
+                &served,
+                object.namespace.as_ref(),
+                Some(&self.own_namespace),
+            );
         Some(Review {
             old_version: metadata["resourceVersion"].as_str()?.parse().ok()?,
             object,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use attribution::admission::Write;
-use model::LiveObject;
 use model::capture::FolderKind;
-use model::keep_live::is_protectable;
+use model::keep_live::can_be_kept;
+use model::{LiveObject, Namespace};
 use supervisor::RunningTarget;
 
 use super::warning::is_deployed;
@@ -21,13 +21,17 @@ impl Reviewer {
             .iter()
             .filter(|(key, _)| self.keep_live.follows(key));
         keeping
-            .any(|(_, target)| is_unprotected(target, write) == Some(true))
+            .any(|(_, target)| is_unprotected(target, write, &self.own_namespace) == Some(true))
             .then(|| MAY_BE_REVERTED.to_owned())
     }
 }
 
 /// Returns `None` unless an editor changes or deletes an applier's object that the target watches.
-fn is_unprotected(target: &RunningTarget, write: &Write) -> Option<bool> {
+fn is_unprotected(
+    target: &RunningTarget,
+    write: &Write,
+    own_namespace: &Namespace,
+) -> Option<bool> {
     let config = &target.config;
     if !is_by_editor(target, write) || config.suspended || !write.sub_resource.is_empty() {
         return None;
@@ -46,7 +50,6 @@ fn is_unprotected(target: &RunningTarget, write: &Write) -> Option<bool> {
     let Some(new) = &write.object else {
         return Some(true);
     };
-    let can_be_kept =
-        is_protectable(&write.type_id) && !served.sensitive && old.id().namespace.is_some();
-    Some(!can_be_kept && sanitized(new)?.digest() != old.digest())
+    let is_kept = can_be_kept(&served, old.id().namespace.as_ref(), Some(own_namespace));
+    Some(!is_kept && sanitized(new)?.digest() != old.digest())
 }

@@ -75,7 +75,7 @@ impl Control {
         let supervisor_settings = supervisor::Settings {
             data_dir,
             helm: settings.helm.clone(),
-            branch: branch_settings(&settings.git, clock.now().wall),
+            branch: branch_settings(settings, clock.now().wall),
             source: source::Settings::documented(settings.source.sensitivity.clone(), excluded),
             clock: Arc::clone(&clock),
             occurrences,
@@ -214,7 +214,8 @@ impl Control {
     }
 }
 
-fn branch_settings(git: &GitSettings, seed: u64) -> writer::Settings {
+fn branch_settings(settings: &Settings, seed: u64) -> writer::Settings {
+    let git = &settings.git;
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     writer::Settings {
         buffer_limit: usize::try_from(git.branch_buffer_bytes).unwrap_or(usize::MAX),
@@ -225,6 +226,7 @@ fn branch_settings(git: &GitSettings, seed: u64) -> writer::Settings {
         refresh_interval: git.refresh_interval.map(millis),
         cycle_budget: millis(git.cycle_timeout),
         jitter_seed: seed,
+        own_namespace: Some(settings.identity.namespace.clone()),
     }
 }
 

@@ -245,6 +245,7 @@ fn branch_settings() -> writer::Settings {
         refresh_interval: None,
         cycle_budget: 20_000,
         jitter_seed: 1,
+        own_namespace: None,
     }
 }
 

@@ -31,6 +31,7 @@ fn settings(data_dir: &Path, budget: Duration) -> Settings {
             refresh_interval: None,
             cycle_budget: 60_000,
             jitter_seed: 1,
+            own_namespace: None,
         },
         source: source::Settings::documented(model::Sensitivity::default(), Vec::new()),
         clock: Arc::new(SystemClock::start()),

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use model::keep_live::UNCOVERED_NAMESPACES;
 use model::{Scope, TypeId};
-
-/// The namespaces whose writes are never reviewed, because the control plane depends on them.
-pub const UNCOVERED_NAMESPACES: [&str; 2] = ["kube-node-lease", "kube-system"];
 
 /// A watched type in one scope.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

@@ -40,6 +40,7 @@ mod targets;
 mod tests;
 mod timing;
 mod uncovered;
+mod unprotected;
 mod unpublished;
 mod unwritten;
 mod waiting;
@@ -102,6 +103,9 @@ pub struct Settings {
     pub cycle_budget: Millis,
     /// Seed for backoff jitter, so that branches do not retry against a server simultaneously.
     pub jitter_seed: u64,
+    /// The namespace that the operator runs in, where no edit is kept live.
+    #[serde(default)]
+    pub own_namespace: Option<model::Namespace>,
 }
 
 /// The branch's last confirmed position on the remote.

@@ -12,6 +12,7 @@ use super::BranchState;
 use super::applies::Admission;
 use super::changes::Outcome;
 use super::saves::{Registration, is_by};
+use super::unprotected::{self, is_unprotected_update};
 use super::writes::{Draft, DraftKind, WriteId};
 use crate::applier::Writable;
 use crate::effect::DropReason;
@@ -40,6 +41,8 @@ pub struct OpenWindow {
     write: WriteId,
     opened_at: Now,
     last_change_at: Millis,
+    /// When it got its first update that cannot be kept live.
+    unprotected_since: Option<Millis>,
     content_bytes: usize,
 }
 
@@ -65,6 +68,7 @@ impl OpenWindow {
             write,
             opened_at: now,
             last_change_at: now.monotonic,
+            unprotected_since: None,
             content_bytes: 0,
         };
         window.add(now, accepted);
@@ -129,7 +133,10 @@ impl OpenWindow {
     pub fn closes_at(&self) -> Millis {
         let timers = self.target.window;
         let silence = self.last_change_at.saturating_add(timers.idle);
-        silence.min(self.opened_at.monotonic.saturating_add(timers.longest))
+        let by_timers = silence.min(self.opened_at.monotonic.saturating_add(timers.longest));
+        self.unprotected_since.map_or(by_timers, |since| {
+            by_timers.min(unprotected::closes_at(since, self.last_change_at))
+        })
     }
 
     pub(super) fn first(&self) -> DeliveryNumber {
@@ -271,14 +278,21 @@ impl BranchState {
     ) {
         let delivery = &accepted.delivery;
         self.close_windows_if(now, |window| !window.outlasts(delivery));
+        let own_namespace = self.settings.own_namespace.as_ref();
+        let unprotected_since =
+            is_unprotected_update(&target, delivery, own_namespace).then_some(now.monotonic);
         match self
             .windows
             .iter_mut()
             .find(|window| window.collects(delivery))
         {
-            Some(window) => window.add(now, accepted),
+            Some(window) => {
+                window.add(now, accepted);
+                window.unprotected_since = window.unprotected_since.or(unprotected_since);
+            }
             None => {
                 let mut window = OpenWindow::open(now, target, self.writes.next_id(), accepted);
+                window.unprotected_since = unprotected_since;
                 if let Some(target) = self.targets.get(window.target()) {
                     window.earlier_snapshots = target.resync_needed();
                 }

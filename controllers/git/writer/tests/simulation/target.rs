@@ -37,6 +37,7 @@ pub(crate) fn settings() -> Settings {
         refresh_interval: Some(600_000),
         cycle_budget: 300_000,
         jitter_seed: 7,
+        own_namespace: None,
     }
 }
 

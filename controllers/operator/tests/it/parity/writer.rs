@@ -299,5 +299,6 @@ fn settings() -> writer::Settings {
         refresh_interval: None,
         cycle_budget: 60_000,
         jitter_seed: 1,
+        own_namespace: None,
     }
 }

@@ -15,6 +15,7 @@ pub(crate) mod recorded;
 mod repeated;
 mod rollback;
 mod two_targets;
+mod unprotected;
 mod warnings;
 mod whole_fix;
 mod yielding;

@@ -15,6 +15,7 @@ mod saves;
 mod shutdown;
 mod simulation;
 mod uncovered;
+mod unprotected;
 mod unwritten;
 mod waiting;
 mod windows;
@@ -53,6 +54,7 @@ pub(crate) fn settings() -> Settings {
         refresh_interval: Some(600_000),
         cycle_budget: 300_000,
         jitter_seed: 7,
+        own_namespace: Some(Namespace::new("operator").unwrap()),
     }
 }
 

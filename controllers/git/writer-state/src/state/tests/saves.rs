@@ -72,7 +72,7 @@ impl Simulation {
         }
     }
 
-    fn objects_per_commit(&self) -> Vec<usize> {
+    pub(super) fn objects_per_commit(&self) -> Vec<usize> {
         self.remote.iter().map(|commit| commit.2.len()).collect()
     }
 }

@@ -205,6 +205,7 @@ fn settings() -> Settings {
         refresh_interval: None,
         cycle_budget: 60_000,
         jitter_seed: 1,
+        own_namespace: None,
     }
 }
 
