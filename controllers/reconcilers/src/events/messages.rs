@@ -5,11 +5,13 @@ use crds::conditions::Reason;
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Resource;
-use model::{GitBranchKey, Uid};
+use model::{CommitId, GitBranchKey, Uid};
 use writer::{DropReason, Dropped, Occurrence};
 
 use super::PendingEvent;
 use crate::convert::conditions;
+
+const COMMIT_OVERWRITTEN: &str = "CommitOverwritten";
 
 /// Builds the Event for a change of `Ready` or a new failure in it.
 pub(super) fn ready_event<K: Resource<DynamicType = ()>>(
@@ -90,6 +92,26 @@ fn is_failure(now: &Condition, before: Option<&Condition>) -> bool {
     }
 }
 
+/// Builds the Event for an edited object whose commit has overwritten another. Whoever may read its namespace reads
+/// that, so it names no file.
+pub(super) fn overwrite_event(
+    commit: &CommitId,
+    overwritten: &CommitId,
+    about: ObjectReference,
+) -> PendingEvent {
+    PendingEvent {
+        about,
+        warning: true,
+        reason: COMMIT_OVERWRITTEN.to_owned(),
+        message: format!(
+            "the edit in commit {} replaced a value that commit {} had set and that may never have been deployed; \
+             if that value is still wanted, set it again",
+            commit.short(),
+            overwritten.short()
+        ),
+    }
+}
+
 /// Builds the Event for a report from a branch writer or from the cleanup after one.
 pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) -> PendingEvent {
     match occurrence {
@@ -125,7 +147,7 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
         } => PendingEvent {
             about,
             warning: true,
-            reason: "CommitOverwritten".to_owned(),
+            reason: COMMIT_OVERWRITTEN.to_owned(),
             message: format!(
                 "commit {} replaced changes that commit {} made to {} and that the cluster may not have had; \
                  the live object wins, so apply them again if they are still wanted",

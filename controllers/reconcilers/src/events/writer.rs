@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use writer::Occurrence;
 
-use super::messages::{branch_reference, occurrence_event};
+use super::messages::{branch_reference, occurrence_event, overwrite_event};
 use super::{EventRecorder, PendingEvent, edits};
 use crate::context::Stores;
 use crate::metrics::{Dropped, DroppedEvents};
@@ -117,9 +117,22 @@ impl EventWriter {
                 }
                 return None;
             }
+            Occurrence::Overwritten {
+                target,
+                commit,
+                overwritten,
+            } => {
+                if edits::is_local(&self.stores, target) {
+                    for (object, live) in &overwritten.edited {
+                        let about = edits::reference(object, live);
+                        let event = overwrite_event(commit, &overwritten.commit, about);
+                        self.edits.0.emit(event);
+                    }
+                }
+                target
+            }
             Occurrence::Cleanup(cleanup) => &cleanup.target,
             Occurrence::Published { target, .. }
-            | Occurrence::Overwritten { target, .. }
             | Occurrence::Unobserved { target, .. }
             | Occurrence::AutoscalerConflict { target, .. }
             | Occurrence::MissingReference { target, .. }

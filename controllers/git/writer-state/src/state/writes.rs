@@ -1,6 +1,6 @@
 //! Unpublished writes: drafts, and planned writes that wait to be pushed.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use manifests::DecidedActions;
@@ -14,7 +14,7 @@ use status_store::UnwrittenKind;
 use super::BranchState;
 use super::changes::Outcome;
 use crate::applier::Writable;
-use crate::effect::{DropReason, Dropped, Effect, Occurrence};
+use crate::effect::{DropReason, Dropped, Effect, LiveReference, Occurrence};
 use crate::journal::{Numbers, Settled};
 use crate::message::TargetConfig;
 
@@ -125,6 +125,13 @@ pub struct OverwrittenCommit {
     /// Our own write, until that is pushed. A replay gives it another commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unpushed: Option<WriteId>,
+    /// With `capture: Edits`, the objects whose edits are known to replace its changes.
+    #[serde(
+        default,
+        skip_serializing_if = "BTreeMap::is_empty",
+        with = "crate::record::as_pairs"
+    )]
+    pub edited: BTreeMap<ResourceId, LiveReference>,
 }
 
 impl OverwrittenCommit {
@@ -134,6 +141,7 @@ impl OverwrittenCommit {
             commit,
             path: path.clone(),
             unpushed: None,
+            edited: BTreeMap::new(),
         }
     }
 }

@@ -185,18 +185,19 @@ impl Cycle<'_> {
         // What Git keeps is not overwritten any more.
         let mut overwritten = write.overwritten.clone();
         overwritten.retain(|_| !refusals.iter().any(|refusal| refusal.code.is_conflict()));
-        super::overwrite::merge(&mut overwritten, conflicts.overwritten_by(&outcome));
+        let window = write.window.as_deref();
+        super::overwrite::merge(&mut overwritten, conflicts.overwritten_by(window, &outcome));
         let more = self.find_overwritten(&write.target, &snapshot.files, &outcome);
         super::overwrite::merge(&mut overwritten, more);
-        let is_fresh = write
-            .window
-            .as_ref()
-            .is_some_and(|window| !window.is_late());
         let mut of_fields = writer_state::results::OfFields {
             refusals: std::mem::take(&mut outcome.differences.of_fields),
             excluded,
         };
         super::details::mask_fields(&outcome.differences.secrets, &mut of_fields);
+        if let Some(window) = window {
+            super::overwrite::add_edited_by_file(&mut overwritten, window, &outcome);
+        }
+        let is_fresh = window.is_some_and(|window| !window.is_late());
         let made = commit.map(|commit| PendingWrite {
             was_fresh: is_fresh && write.target.coordination.is_some(),
             overwritten,

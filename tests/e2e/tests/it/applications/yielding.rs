@@ -84,6 +84,32 @@ fn a_release_that_is_deployed_within_the_window_is_named(company: &Company) -> R
     company.wait_to_read(ADA, &status(3), &commit).map(drop)
 }
 
+/// The release is in Git before her edits, and is not deployed.
+fn only_the_edit_that_overwrites_a_release_gets_a_warning(company: &Company) -> Result<()> {
+    company.push(&release(5))?;
+    let commit = format!("that commit {:.7}", company.run("git rev-parse HEAD")?);
+    // The operator has seen the release once it has pushed on top of it.
+    company.run_as(
+        "ada",
+        &format!("kubectl {}; {SAVE} --own", recolor(2, "later")),
+    )?;
+
+    let [fix, other] = [recolor(5, "overruling"), recolor(2, "last")];
+    company.run_as(
+        "ada",
+        &format!("kubectl {fix}; kubectl {other}; {SAVE} --own"),
+    )?;
+    let events =
+        "kubectl get events -n shop --field-selector reason=CommitOverwritten,type=Warning";
+    let printed = company.wait_to_read(ADA, events, &commit)?;
+    ensure!(printed.contains("configmap/app-5"), "{printed}");
+    ensure!(
+        !printed.contains("app-2") && !printed.contains(".yaml"),
+        "{printed}"
+    );
+    Ok(())
+}
+
 /// The color of `app-4` comes from a patch of its Kustomization.
 fn patch_by_applier(company: &Company) -> Result<()> {
     let patch =
@@ -111,7 +137,7 @@ fn a_release_in_the_appliers_settings_is_named(company: &Company) -> Result<()> 
 #[test]
 fn a_fix_yields_to_a_release_that_the_operator_had_not_seen() -> Result<()> {
     let mut company = Company::with_webhook()?;
-    recorded::deploy(&company.terminal, &company.env.git.url(REPOSITORY), 5)?;
+    recorded::deploy(&company.terminal, &company.env.git.url(REPOSITORY), 6)?;
     patch_by_applier(&company)?;
     company.run("kubectl create rolebinding ada -n shop --clusterrole=edit --user=ada")?;
     company.env.start_operator()?;
@@ -130,7 +156,8 @@ fn a_fix_yields_to_a_release_that_the_operator_had_not_seen() -> Result<()> {
         the_release_stays_until_she_repeats_her_fix(&company)?;
         a_commit_of_another_field_changes_nothing(&company)?;
         a_release_that_is_deployed_within_the_window_is_named(&company)?;
-        a_release_in_the_appliers_settings_is_named(&company)
+        a_release_in_the_appliers_settings_is_named(&company)?;
+        only_the_edit_that_overwrites_a_release_gets_a_warning(&company)
     };
     company.explain(scenario())
 }

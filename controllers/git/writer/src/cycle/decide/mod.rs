@@ -100,7 +100,7 @@ impl Cycle<'_> {
             return self.decide_one(draft);
         }
 
-        let overruled = selection.aside.overwritten_by(&outcome);
+        let overruled = selection.aside.overwritten_by(Some(draft), &outcome);
         let mut verdict = self.verdict(&subject, selection, &mut outcome, &values);
         let secrets = outcome.differences.secrets.clone();
         verdict.write = match self.write(&subject, outcome, &values, overruled) {

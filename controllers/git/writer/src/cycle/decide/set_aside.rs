@@ -7,7 +7,8 @@ use manifests::{Decision, Outcome};
 use model::{CommitId, FolderPath, Leftover, Refusal, ResourceId, TargetKey};
 use status_store::Cause;
 
-use crate::state::OverwrittenCommit;
+use crate::cycle::overwrite::add_edited;
+use crate::state::{Draft, OverwrittenCommit};
 
 /// The changes that a step keeps from the planner, and what is reported about them.
 #[derive(Default)]
@@ -77,16 +78,24 @@ impl SetAside {
     }
 
     /// Returns the commits whose values a plan replaces, each with the file that it writes.
-    pub(in crate::cycle) fn overwritten_by(&self, outcome: &Outcome) -> Vec<OverwrittenCommit> {
+    pub(in crate::cycle) fn overwritten_by(
+        &self,
+        draft: Option<&Draft>,
+        outcome: &Outcome,
+    ) -> Vec<OverwrittenCommit> {
         let in_file = |(id, commit): &(ResourceId, CommitId)| {
             let at = outcome
                 .decisions
                 .binary_search_by(|one| one.id.cmp(id))
                 .ok()?;
-            match &outcome.decisions[at].decision {
-                Decision::Edited { path } => Some(OverwrittenCommit::new(commit.clone(), path)),
-                _ => None,
+            let Decision::Edited { path } = &outcome.decisions[at].decision else {
+                return None;
+            };
+            let mut overwritten = OverwrittenCommit::new(commit.clone(), path);
+            if let Some(draft) = draft {
+                add_edited(&mut overwritten, draft, id);
             }
+            Some(overwritten)
         };
         let all = self
             .overwritten

@@ -13,7 +13,7 @@ use crate::cycle::charts::sent_numbers;
 use crate::cycle::keep::Planned;
 use crate::cycle::message::Worded;
 use crate::cycle::order::Cycle;
-use crate::cycle::overwrite::merge;
+use crate::cycle::overwrite::{add_edited_by_file, merge};
 use crate::cycle::projection::CommitError;
 use crate::message::TargetConfig;
 use crate::state::{Draft, OverwrittenCommit, PendingWrite, WriteSource};
@@ -44,6 +44,7 @@ impl Cycle<'_> {
             .message(draft, target, (&outcome, files, policy, values), &proposals)
             .map_err(CommitError::CycleError)?;
         merge(&mut overwritten, proposals);
+        add_edited_by_file(&mut overwritten, draft, &outcome);
 
         let write = self.make_write(draft, Arc::clone(target), outcome, overwritten, worded)?;
         if let (Some(_), Some(planned)) = (&write, planned) {

@@ -8,6 +8,7 @@
 
 mod baselines;
 mod earlier;
+mod edited;
 mod fields;
 mod moves;
 mod proposed;
@@ -28,6 +29,7 @@ use super::order::Cycle;
 use crate::message::TargetConfig;
 use crate::state::OverwrittenCommit;
 pub use baselines::Baselines;
+pub(super) use edited::{add_edited, add_edited_by_file};
 use fields::{Field, Fields};
 pub(super) use proposed::note_in_message;
 
@@ -183,10 +185,12 @@ struct Write<'a> {
     applied: &'a [CommitId],
 }
 
-/// Adds the commits that are not listed yet, up to the limit.
+/// Adds the commits that are not listed yet, up to the limit, and the edited objects of the others.
 pub(super) fn merge(known: &mut Vec<OverwrittenCommit>, more: Vec<OverwrittenCommit>) {
     for one in more {
-        if known.len() < REPORTED_COMMITS && known.iter().all(|it| it.commit != one.commit) {
+        if let Some(listed) = known.iter_mut().find(|it| it.commit == one.commit) {
+            listed.edited.extend(one.edited);
+        } else if known.len() < REPORTED_COMMITS {
             known.push(one);
         }
     }
