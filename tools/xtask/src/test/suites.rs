@@ -132,6 +132,7 @@ pub(super) static ALL: &[Shard] = &[
         Program("ip", "iproute2"), FLUX,
         Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "applications::flux::", &[]),
         Tests("e2e", "applications::recorded::edits_", &[]), Tests("e2e", "applications::rollback::", &[]),
+        Tests("e2e", "applications::helm_by_hand::", &[]),
         Tests("e2e", "guides::after_init::every_guide_", &[]), Tests("demo", "the_recording_", &[]),
     ] },
     Shard { name: "flux/renders", tier: Due, minutes: 10, crates: APPLIERS,

@@ -7,6 +7,7 @@ mod argocd;
 pub(crate) mod company;
 mod editor;
 mod flux;
+mod helm_by_hand;
 mod later_init;
 mod left_out;
 mod no_folder;
