@@ -1,8 +1,8 @@
 //! The replicas behind an `APIService`.
 //!
 //! Each replica lists its address in an annotation of the object. An entry may be left from a crash, so only a probe
-//! tells whether a replica runs. The key of an entry shows whether the replica can read the digests in the stored
-//! protections.
+//! tells whether a replica runs. The key of an entry ends with the newest version of the stored
+//! protections that the replica reads.
 
 use std::net::SocketAddr;
 
@@ -12,8 +12,8 @@ use kube::ResourceExt as _;
 use serde_json::{Map, Value, json};
 
 const KEY_PREFIX: &str = "replicas.configbutler.ai/";
-/// Ends the key of each entry, except those of earlier releases.
-const KEY_SUFFIX: &str = ".v2";
+/// That of this release. A key without a version is of the first.
+const VERSION: u32 = 3;
 
 /// Tells whether the replica at an address is ready.
 pub type Probe = Box<dyn Fn(SocketAddr) -> BoxFuture<'static, bool> + Send + Sync>;
@@ -24,24 +24,28 @@ pub struct Replicas {
     pub own: SocketAddr,
     /// The readiness probe for the others.
     pub probe: Probe,
-    /// Is called with whether a replica of an earlier release is ready, whenever that is found out.
-    pub report_earlier: Box<dyn Fn(bool) + Send + Sync>,
+    /// Is called with the lowest version among the ready replicas, whenever that is found out.
+    pub report_version: Box<dyn Fn(u32) + Send + Sync>,
 }
 
 impl Replicas {
     pub(crate) fn is_listed(&self, service: &APIService) -> bool {
-        service.annotations().get(&key(self.own)) == Some(&self.own.to_string())
+        service.annotations().get(&key(self.own, VERSION)) == Some(&self.own.to_string())
     }
 
-    /// Reports whether a replica of an earlier release is ready. Returns whether one is listed.
+    /// Reports the lowest version among the ready replicas. Returns whether one of an earlier release is listed.
     pub(crate) async fn check_earlier(&self, service: &APIService) -> bool {
-        let is_earlier = |address: &SocketAddr| {
-            *address != self.own && service.annotations().contains_key(&earlier_key(*address))
+        let earlier_version = |address: SocketAddr| {
+            (1..VERSION).find(|it| service.annotations().contains_key(&key(address, *it)))
         };
-        let probes = listed(service).filter(is_earlier).map(&self.probe);
-        let are_ready = join_all(probes).await;
-        (self.report_earlier)(are_ready.contains(&true));
-        !are_ready.is_empty()
+        let others = listed(service).filter(|address| *address != self.own);
+        let earlier = others.filter_map(|address| Some((address, earlier_version(address)?)));
+        let probes = earlier.map(|(address, version)| async move {
+            (self.probe)(address).await.then_some(version)
+        });
+        let versions = join_all(probes).await;
+        (self.report_version)(versions.iter().flatten().copied().min().unwrap_or(VERSION));
+        !versions.is_empty()
     }
 
     /// Probes the other replicas that are listed, and returns those that are ready and those that are not.
@@ -69,21 +73,22 @@ fn listed(service: &APIService) -> impl Iterator<Item = SocketAddr> {
 pub(crate) fn patch(add: &[SocketAddr], remove: &[SocketAddr]) -> Value {
     let added = add
         .iter()
-        .map(|address| (key(*address), json!(address.to_string())));
-    let removed = remove.iter().copied().map(key);
-    let outdated = add.iter().chain(remove).copied().map(earlier_key);
+        .map(|address| (key(*address, VERSION), json!(address.to_string())));
+    let removed = remove.iter().map(|address| key(*address, VERSION));
+    let earlier_keys = |&address: &SocketAddr| (1..VERSION).map(move |it| key(address, it));
+    let outdated = add.iter().chain(remove).flat_map(earlier_keys);
     let removed = removed.chain(outdated).map(|key| (key, Value::Null));
     let annotations: Map<String, Value> = added.chain(removed).collect();
     json!({"metadata": {"annotations": annotations}})
 }
 
-fn key(address: SocketAddr) -> String {
-    earlier_key(address) + KEY_SUFFIX
-}
-
-fn earlier_key(address: SocketAddr) -> String {
+fn key(address: SocketAddr, version: u32) -> String {
     let ip = address.ip().to_string().replace(':', "-");
-    format!("{KEY_PREFIX}at-{ip}-{}", address.port())
+    let key = format!("{KEY_PREFIX}at-{ip}-{}", address.port());
+    match version {
+        1 => key,
+        _ => format!("{key}.v{version}"),
+    }
 }
 
 #[cfg(test)]
@@ -99,8 +104,8 @@ mod tests {
         let service: APIService = serde_json::from_value(added).unwrap();
         let keys: Vec<_> = service.annotations().keys().collect();
         let expected = [
-            "replicas.configbutler.ai/at---1-10250.v2",
-            "replicas.configbutler.ai/at-10.0.0.7-10250.v2",
+            "replicas.configbutler.ai/at---1-10250.v3",
+            "replicas.configbutler.ai/at-10.0.0.7-10250.v3",
         ];
         assert_eq!(keys, expected);
         assert_eq!(
@@ -112,16 +117,17 @@ mod tests {
     #[tokio::test]
     async fn only_a_ready_replica_with_an_earlier_key_is_reported() {
         for (key, address, expected) in [
-            ("at-10.0.0.2-1", "10.0.0.2:1", true),
-            ("at-10.0.0.2-1.v2", "10.0.0.2:1", false),
-            ("at-10.0.0.2-9", "10.0.0.2:9", false),
-            ("at-10.0.0.1-1", "10.0.0.1:1", false),
+            ("at-10.0.0.2-1", "10.0.0.2:1", 1),
+            ("at-10.0.0.2-1.v2", "10.0.0.2:1", 2),
+            ("at-10.0.0.2-1.v3", "10.0.0.2:1", 3),
+            ("at-10.0.0.2-9", "10.0.0.2:9", 3),
+            ("at-10.0.0.1-1", "10.0.0.1:1", 3),
         ] {
             let (reports, reported) = std::sync::mpsc::channel();
             let replicas = Replicas {
                 own: "10.0.0.1:1".parse().unwrap(),
                 probe: Box::new(|address| Box::pin(async move { address.port() == 1 })),
-                report_earlier: Box::new(move |is_ready| reports.send(is_ready).unwrap()),
+                report_version: Box::new(move |version| reports.send(version).unwrap()),
             };
             let service =
                 json!({"metadata": {"annotations": {format!("{KEY_PREFIX}{key}"): address}}});

@@ -58,6 +58,8 @@ words! {
         ApplierClaimReady = "ApplierClaimReady",
         /// Edits can be kept live, and appliers asked to fetch. Only with spec.keepLive; it does not affect Ready.
         KeepLiveReady = "KeepLiveReady",
+        /// Only present while false: records of edits are lost, or a restart would lose them. It does not affect Ready.
+        EditRecordsStored = "EditRecordsStored",
         /// The rule selects types that can be watched.
         ResourcesResolved = "ResourcesResolved",
         /// The GitTarget is ready.
@@ -237,6 +239,14 @@ words! {
         AnnotationForbidden = "AnnotationForbidden",
         /// The edits that are kept live cannot be stored for the next process.
         ProtectionsNotStored = "ProtectionsNotStored",
+        /// The edits that the last process kept live could not be read.
+        ProtectionsNotRestored = "ProtectionsNotRestored",
+        /// The records of edits cannot be stored for the next process.
+        RecordsNotStored = "RecordsNotStored",
+        /// Some records of edits do not fit into their store.
+        RecordStoreFull = "RecordStoreFull",
+        /// Some records of edits that the last process stored could not be read.
+        RecordsNotRestored = "RecordsNotRestored",
         /// Reading an applier failed, so writes wait.
         ApplierReadFailed = "ApplierReadFailed",
         /// An applier of the folder is deleted, or applies another folder now.

@@ -52,7 +52,7 @@ fn page(kind: &str) -> Page {
                 C::Validated, C::EncryptionConfigured, C::KeyPreserved, C::GitBranchReady, C::KubeProviderReady,
                 C::SourceClusterReachable, C::GitPathAccepted, C::LayoutResolved, C::StreamsRunning,
                 C::RenderMatchesLive, C::ApplierClaimReady, C::DeletionsObserved, C::AppliersObserved,
-                C::KeepLiveReady, C::InSync,
+                C::KeepLiveReady, C::EditRecordsStored, C::InSync,
                 C::Applied,
             ],
             &["guides/placement", "guides/kustomize", "guides/encryption", "guides/commit-messages"],

@@ -129,6 +129,13 @@ impl EditedField {
     }
 }
 
+impl PartialEq for EditedField {
+    /// A field differs from its concealed form.
+    fn eq(&self, other: &Self) -> bool {
+        (&self.path, &self.old, &self.new) == (&other.path, &other.old, &other.new)
+    }
+}
+
 impl fmt::Debug for EditedField {
     /// Shows the keys only, because values and the names of items may be secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -357,7 +357,7 @@ fn replicas(
             let certificate = Arc::clone(&certificate);
             Box::pin(async move { aggregation::replica::is_ready(address, &certificate).await })
         }),
-        report_earlier: Box::new(move |is_ready| keep_live.note_earlier_replica(is_ready)),
+        report_version: Box::new(move |version| keep_live.note_replicas(version)),
     }
 }
 

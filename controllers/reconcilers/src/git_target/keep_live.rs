@@ -124,6 +124,7 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
         missing_reviews(keep_live),
         missing_coverage(observed),
         missing_store(keep_live),
+        missing_protections(keep_live),
     ];
     let (reasons, causes): (Vec<_>, Vec<_>) = problems.into_iter().flatten().unzip();
     let protects = keep_live.has_timeout && keep_live.is_local;
@@ -271,4 +272,11 @@ fn missing_store(keep_live: &Observed) -> Option<(Reason, String)> {
     let cause = keep_live.report.store_error.as_ref()?;
     let message = format!("a restart of the operator would end protections: {cause}");
     (keep_live.has_timeout && keep_live.is_local).then_some((Reason::ProtectionsNotStored, message))
+}
+
+fn missing_protections(keep_live: &Observed) -> Option<(Reason, String)> {
+    let cause = keep_live.report.restore_error.as_ref()?;
+    let message = format!("those from before the operator's start may not be protected: {cause}");
+    (keep_live.has_timeout && keep_live.is_local)
+        .then_some((Reason::ProtectionsNotRestored, message))
 }

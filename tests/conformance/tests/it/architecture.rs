@@ -14,6 +14,7 @@ const SPEAK_KUBERNETES: &[&str] = &[
     "applier-api",
     "kubectl-reverser",
     "client",
+    "layered-secrets",
     "source",
     "reconcilers",
     "aggregation",

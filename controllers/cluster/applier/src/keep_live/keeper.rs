@@ -14,14 +14,14 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::jobs::Jobs;
-use super::protections::{Change, Effect, FetchOrder, Job, Outcome, Snapshot};
+use super::protections::{Change, Effect, FetchOrder, Job, Outcome};
+use super::saver::Saver;
 use super::{KeepLive, State, Store};
 use crate::Host;
 
 /// How often time passes while there are edits.
 const TICK: Duration = Duration::from_millis(500);
 const RIGHTS_INTERVAL: Duration = Duration::from_secs(30);
-const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a process that stops waits for its last requests.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 const REPORT_BATCH: usize = 1024;
@@ -41,17 +41,15 @@ pub struct Keeper {
     fetches: BTreeMap<FetchKey, Option<FetchOrder>>,
     /// What was last written to the change log.
     liveness: BTreeMap<EditId, Liveness>,
-    /// What the store is known to have. A new one counts as empty, so that an idle operator writes none.
-    saved: Option<Snapshot>,
-    /// `None` while a write runs.
-    save_due: Option<Instant>,
+    /// The task of the [`Saver`], once the protections are restored.
+    saver: JoinSet<()>,
+    stop_saver: CancellationToken,
     rights_due: Instant,
 }
 
 /// The end of a job.
 enum Done {
     Fetch(FetchKey),
-    Save(Snapshot, Result<usize, String>),
     Other,
 }
 
@@ -74,26 +72,17 @@ impl Keeper {
             running: JoinSet::new(),
             fetches: BTreeMap::new(),
             liveness: BTreeMap::new(),
-            saved: None,
-            save_due: Some(Instant::now()),
+            saver: JoinSet::new(),
+            stop_saver: CancellationToken::new(),
             rights_due: Instant::now(),
         }
     }
 
     /// Takes over the protections of the last leader. It must end before the first target is configured.
     pub async fn restore(&mut self) {
-        if let Err(error) = self.store.load(&self.handle).await {
-            tracing::warn!(
-                "edits from before this start may be reverted until they are deployed: {error}"
-            );
-        }
-        let state = self.handle.state();
-        self.handle.publish(&state);
-        // The last leader may have stored values that no replica needs any more.
-        self.saved = state
-            .protections
-            .is_idle()
-            .then(|| self.handle.snapshot(&state));
+        let (handle, host) = (self.handle.clone(), Arc::clone(&self.host));
+        let saver = Saver::restore(handle, host, self.store.clone()).await;
+        self.saver.spawn(saver.run(self.stop_saver.clone()));
     }
 
     /// Runs until the branch writers have stopped. Then it asks for their last commits, and stores what is left.
@@ -103,19 +92,20 @@ impl Keeper {
             let (is_idle, needs_rights) = {
                 let state = self.handle.state();
                 let mut targets = state.targets.values();
-                let is_idle = state.protections.is_idle() && self.is_saved(&state);
+                let is_idle = state.protections.is_idle();
                 (is_idle, targets.any(|target| target.settings.is_local))
             };
             tokio::select! {
                 () = stop.cancelled() => break,
                 1.. = self.news.recv_many(&mut news, REPORT_BATCH) => self.take_news(news.drain(..)),
-                Some(ended) = self.running.join_next() => self.finish(ended).await,
+                Some(ended) = self.running.join_next() => self.finish(ended),
+                Some(_panicked) = self.saver.join_next() => return,
                 () = self.handle.0.changed.notified() => {}
                 () = sleep(TICK), if !is_idle => {}
                 () = sleep_until(self.rights_due), if needs_rights => self.check_rights(),
             }
             self.advance().await;
-            self.start_save();
+            self.handle.0.advanced.notify_one();
         }
 
         news.extend(std::iter::from_fn(|| self.news.try_recv().ok()));
@@ -123,18 +113,14 @@ impl Keeper {
         let last_requests = async {
             self.advance().await;
             while let Some(ended) = self.running.join_next().await {
-                self.finish(ended).await;
+                self.finish(ended);
                 self.advance().await;
             }
         };
         let _unfinished = timeout(STOP_TIMEOUT, last_requests).await;
         self.running.shutdown().await;
-        let snapshot = self.handle.snapshot(&self.handle.state());
-        if self.saved.as_ref() != Some(&snapshot)
-            && let Err(error) = self.store.save(&snapshot).await
-        {
-            tracing::warn!("the next leader may let the latest edits be reverted: {error}");
-        }
+        self.stop_saver.cancel();
+        self.saver.join_next().await;
     }
 
     fn take_news(&mut self, news: impl Iterator<Item = News>) {
@@ -214,63 +200,20 @@ impl Keeper {
         });
     }
 
-    fn is_saved(&self, state: &State) -> bool {
-        self.saved.as_ref() == Some(&self.handle.snapshot(state))
-    }
-
-    fn start_save(&mut self) {
-        if self.save_due.is_none_or(|due| Instant::now() < due) {
-            return;
-        }
-        let snapshot = self.handle.snapshot(&self.handle.state());
-        self.save_due = Some(Instant::now() + SAVE_INTERVAL);
-        if self.saved.as_ref() != Some(&snapshot) {
-            (self.save_due, self.saved) = (None, None);
-            let store = self.store.clone();
-            self.running.spawn(async move {
-                let result = store.save(&snapshot).await;
-                Done::Save(snapshot, result)
-            });
-        }
-    }
-
-    async fn finish(&mut self, ended: Result<Done, JoinError>) {
+    fn finish(&mut self, ended: Result<Done, JoinError>) {
         match ended {
             Ok(Done::Fetch(key)) => {
                 if let Some(order) = self.fetches.remove(&key).flatten() {
                     self.start_fetch(key, order);
                 }
             }
-            Ok(Done::Save(snapshot, result)) => self.finish_save(snapshot, result).await,
             Ok(Done::Other) => {}
             Err(_) => {
                 tracing::error!(
                     "a job of spec.keepLive panicked; its protection ends at the deadline"
                 );
                 self.fetches.clear();
-                self.save_due.get_or_insert(Instant::now());
             }
-        }
-    }
-
-    async fn finish_save(&mut self, snapshot: Snapshot, result: Result<usize, String>) {
-        let error = match &result {
-            Err(error) => Some(error.clone()),
-            Ok(0) => None,
-            Ok(_) => Some("they do not all fit into the Secret that stores them".to_owned()),
-        };
-        self.save_due = Some(Instant::now() + SAVE_INTERVAL);
-        self.saved = result.ok().map(|_| snapshot);
-
-        let targets = {
-            let mut state = self.handle.state();
-            if std::mem::replace(&mut state.store_error, error.clone()) == error {
-                return;
-            }
-            Vec::from_iter(state.targets.keys().cloned())
-        };
-        for target in targets {
-            self.host.wake_target(&target).await;
         }
     }
 

@@ -2,7 +2,7 @@
 //!
 //! `protections` decides, and `permission` says against which appliers. [`KeepLive`] shares them between the webhooks,
 //! which need their answers at once, and the reconciler. The [`Keeper`] feeds in the branch writers' reports, has
-//! `jobs` carry out the effects, and writes the [`Store`].
+//! `jobs` carry out the effects, and has `saver` write the [`Store`].
 
 mod earlier_replicas;
 mod jobs;
@@ -10,6 +10,7 @@ mod keeper;
 mod metrics;
 mod permission;
 mod protections;
+mod saver;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +23,7 @@ use serde_json::Value;
 use tokio::sync::{Notify, watch};
 use writer::Clock;
 
-use self::earlier_replicas::EarlierReplicas;
+use self::earlier_replicas::{EarlierReplicas, Format};
 pub use self::keeper::Keeper;
 use self::metrics::Counted;
 pub use self::metrics::Metrics;
@@ -39,6 +40,8 @@ struct Inner {
     state: Mutex<State>,
     /// Wakes the keeper.
     changed: Notify,
+    /// Wakes the saver.
+    advanced: Notify,
     needs_webhook: watch::Sender<bool>,
     clock: Arc<dyn Clock>,
     metrics: Metrics,
@@ -51,6 +54,7 @@ struct State {
     /// `None` until they are checked.
     rights: Option<Rights>,
     store_error: Option<String>,
+    restore_error: Option<String>,
     earlier_replicas: EarlierReplicas,
 }
 
@@ -79,6 +83,8 @@ pub struct Report {
     pub rights: Option<Rights>,
     /// Why a protection would not outlast this process.
     pub store_error: Option<String>,
+    /// Why protections of the last leader may be missing. Set for a while after the start.
+    pub restore_error: Option<String>,
 }
 
 /// What an editor can be promised about an edit that needs a merge.
@@ -93,6 +99,7 @@ impl KeepLive {
         Self(Arc::new(Inner {
             state: Mutex::default(),
             changed: Notify::new(),
+            advanced: Notify::new(),
             needs_webhook: watch::Sender::new(false),
             clock,
             metrics,
@@ -110,6 +117,7 @@ impl KeepLive {
         state.protections.configure(key, timeout);
 
         let (rights, store_error) = (state.rights.clone(), state.store_error.clone());
+        let restore_error = state.restore_error.clone();
         let target = state.targets.entry(key.clone()).or_insert_with(|| {
             self.0.metrics.add(key);
             Target {
@@ -128,6 +136,7 @@ impl KeepLive {
             refusals: Vec::from_iter(target.refusals.clone()),
             rights,
             store_error,
+            restore_error,
         };
         self.publish(&state);
         report
@@ -182,6 +191,11 @@ impl KeepLive {
         self.0.changed.notify_one();
     }
 
+    /// Returns whether an edit of this object is known. If not, no update of it is changed.
+    pub fn follows_object(&self, id: &ResourceId) -> bool {
+        self.state().protections.has_object(id)
+    }
+
     /// Returns what to store instead of an applier's update, if it concerns a protected edit.
     pub fn review_update(&self, id: &ResourceId, update: Update<'_>) -> Option<Value> {
         let Update { live, written, .. } = update;
@@ -210,15 +224,16 @@ impl KeepLive {
         Some(object)
     }
 
-    /// Records whether a replica of a release runs that cannot read digests. It gets the values for that long.
-    pub fn note_earlier_replica(&self, is_running: bool) {
-        self.state().earlier_replicas.is_listed = Some(is_running);
+    /// Records the newest version of the stored protections that every ready replica reads.
+    pub fn note_replicas(&self, version: u32) {
+        self.state().earlier_replicas.listed = Some(Format::of_version(version));
         self.0.changed.notify_one();
     }
 
-    fn snapshot(&self, state: &State) -> Snapshot {
-        let has_earlier_replica = state.earlier_replicas.may_run(self.now());
-        state.protections.snapshot(has_earlier_replica)
+    fn snapshot(&self, earlier: &Snapshot) -> Snapshot {
+        let state = self.state();
+        let format = state.earlier_replicas.format(self.now());
+        state.protections.snapshot(format, earlier)
     }
 
     fn publish(&self, state: &State) {

@@ -12,7 +12,12 @@ use super::service::Service;
 use crate::applications::company::{Company, TARGET};
 use crate::applications::recorded::{self, recolor};
 
-const STORED: &str = "kubectl get secret gitops-reverser-protections -n gitops-reverser -o 'go-template={{range .data}}{{base64decode .}}{{end}}'";
+/// Prints the entries of the earlier formats, and the text in each layer.
+const STORED: &str = r#"get="kubectl get -n gitops-reverser --ignore-not-found secret/gitops-reverser-protections"
+    $get -o 'go-template={{range $key, $data := .data}}{{if ne $key "layer"}}{{base64decode $data}}{{end}}{{end}}'
+    for end in '' -1 -2; do $get$end -o jsonpath={.data.layer} | base64 -d | gunzip -f | tr -cd '[:print:]'; done"#;
+const DIGESTS: &str = "kubectl get secret gitops-reverser-protections -n gitops-reverser -o jsonpath={.data.digests} | base64 -d";
+const API_SERVICE: &str = "apiservice v1alpha1.views.configbutler.ai";
 
 impl Site {
     fn start_earlier_pod(&self) -> Result<Pod> {
@@ -20,15 +25,18 @@ impl Site {
             return self.start_program(program.as_ref(), "earlier");
         }
         let pod = self.start_pod("earlier")?;
-        let entry = format!("replicas.configbutler.ai/at-127.0.0.1-{}", pod.port);
-        let service = "apiservice v1alpha1.views.configbutler.ai";
-        let company = &self.company;
-        company.wait_to_read(None, &format!("kubectl get {service} -o yaml"), &entry)?;
-        company.run(&format!(
-            "kubectl annotate {service} {entry}=127.0.0.1:{}",
-            pod.port
-        ))?;
+        self.list_as_earlier(&pod, "")?;
         Ok(pod)
+    }
+
+    /// Adds the entry that an earlier release has, whose key ends with `version`.
+    fn list_as_earlier(&self, pod: &Pod, version: &str) -> Result<()> {
+        let entry = format!("replicas.configbutler.ai/at-127.0.0.1-{}", pod.port);
+        let company = &self.company;
+        company.wait_to_read(None, &format!("kubectl get {API_SERVICE} -o yaml"), &entry)?;
+        let address = format!("127.0.0.1:{}", pod.port);
+        let annotate = format!("kubectl annotate {API_SERVICE} {entry}{version}={address}");
+        company.run(&annotate).map(drop)
     }
 
     /// Makes an edit that cannot be pushed, and waits until it is stored.
@@ -82,6 +90,15 @@ fn values_are_stored_only_while_an_earlier_replica_runs() -> Result<()> {
 
     site.edit_in_outage(1, "crimson")?;
     site.wait_for_store(1, "crimson", false)?;
+
+    // A release that reads digests, but no layers.
+    let standby = site.start_pod("standby")?;
+    ensure!(!site.company.run(DIGESTS)?.contains("app-1"));
+    site.list_as_earlier(&standby, ".v2")?;
+    site.company.wait_to_read(None, DIGESTS, "app-1")?;
+    site.wait_for_store(1, "crimson", false)?;
+    site.kill(standby);
+
     let earlier = site.start_earlier_pod()?;
     site.wait_for_store(1, "crimson", true)?;
     site.kill(first);

@@ -15,7 +15,7 @@ const MAX_AGE: Millis = 7 * 24 * 3_600_000;
 /// How long after its push or merge its end is still read.
 const REPORT_TIME: Millis = 3_600_000;
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Protection {
     /// Its resourceVersion or, while it is only reviewed, the one that it replaces.
     pub(super) version: u64,
@@ -36,7 +36,7 @@ pub(super) struct Protection {
     pub(super) operation: Option<model::Operation>,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) enum Stage {
     /// No watch has delivered it yet. After `until`, it was never stored.
     Reviewed {
@@ -65,7 +65,7 @@ pub(super) struct Commit {
 }
 
 /// A commit on the branch that the applier follows.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Landed {
     pub(super) commit: Commit,
     pub(super) at: Millis,
@@ -89,7 +89,7 @@ pub(super) struct Landed {
     pub(super) rollout: Option<Rollout>,
 }
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct KeptWrite {
     pub(super) at: Millis,
     /// Those of the applier's last known run.

@@ -9,10 +9,12 @@ mod fetches;
 mod object;
 #[cfg(test)]
 mod properties;
+mod snapshot;
 mod stored;
 mod target;
 #[cfg(test)]
 mod tests;
+mod texts;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -34,7 +36,9 @@ pub(super) use self::fetches::FetchOrder;
 use self::fetches::fetch_orders;
 use self::object::{Object, SETTLE_TIME};
 
-pub(super) use self::stored::{Snapshot, Stored};
+pub(super) use self::snapshot::Snapshot;
+pub(super) use self::stored::{Encoded, Stored};
+pub(super) use self::texts::TextEncoder;
 
 /// The shortest time between two reads of a pull request that kept writes cause.
 const REFRESH_INTERVAL: Millis = 5_000;
@@ -191,6 +195,10 @@ impl Protections {
     /// Returns whether nothing happens until the next review or change.
     pub(super) fn is_idle(&self) -> bool {
         self.targets.values().all(|it| it.objects.is_empty())
+    }
+
+    pub(super) fn has_object(&self, id: &ResourceId) -> bool {
+        self.targets.values().any(|it| it.objects.contains_key(id))
     }
 
     /// Returns until when the edit is kept at least, if it is protected.

@@ -22,7 +22,7 @@ pub(super) const SETTLE_TIME: Millis = 2_000;
 /// Beyond this, the two oldest edits become one.
 const MAX_EDITS: usize = 32;
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub(super) struct Object {
     pub(super) served: Arc<ServedType>,
     pub(super) uid: Option<Uid>,
@@ -39,7 +39,7 @@ pub(super) struct Object {
 }
 
 /// A run to request, because an ended protection has left a value that Git may not have.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub(super) struct Repair {
     /// A release that was last upgraded before this time still has that value, and needs a forced upgrade.
     pub(super) stale_until: Option<Millis>,

@@ -1,15 +1,14 @@
-//! Encodes the protections for the next process. This is a stored format.
+//! Encodes the protections as one text, for a replica of an earlier release. This is a stored format.
 //!
-//! Version 2 has keyed digests in place of values. Version 1 has the values, and is all that earlier releases read.
+//! Version 1 has the values, and version 2 keyed digests in their place. `texts` has version 3.
 
-use model::keep_live::{DigestKey, EditedField};
-use model::{Millis, ResourceId, TargetKey};
+use model::keep_live::DigestKey;
 use serde::{Deserialize, Serialize};
 
-use super::edit::Stage;
-use super::object::{Object, RECOVERY_TIMEOUT};
-use super::{Protections, Target};
+use super::snapshot::{Entry, Snapshot};
+use crate::keep_live::earlier_replicas::Format;
 
+pub(super) const DAMAGED: &str = "it is damaged, or from a newer release";
 const PLAIN_VERSION: u32 = 1;
 const DIGEST_VERSION: u32 = 2;
 /// For both versions together. The API server allows a Secret 1 MiB.
@@ -25,78 +24,29 @@ pub(in crate::keep_live) struct Stored {
     /// Whether version 2 has objects that this lacks.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_partial: bool,
-    objects: Vec<Entry>,
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-struct Entry {
-    target: TargetKey,
-    timeout: Millis,
-    id: ResourceId,
-    object: Object,
-}
-
-/// What has to be stored at one moment.
-#[derive(Clone)]
-pub(in crate::keep_live) struct Snapshot {
-    entries: Vec<Entry>,
-    /// Whether version 1 gets the objects too.
-    has_plain_copy: bool,
+    pub(super) objects: Vec<Entry>,
 }
 
 /// The two texts of the store.
 pub(in crate::keep_live) struct Encoded {
     pub(in crate::keep_live) digests: Vec<u8>,
-    /// It is written even without objects, or an earlier release would keep those that it read last.
     pub(in crate::keep_live) plain: Vec<u8>,
     /// How many protected objects did not fit.
     pub(in crate::keep_live) left_out: usize,
 }
 
-impl Protections {
-    pub(in crate::keep_live) fn snapshot(&self, has_earlier_replica: bool) -> Snapshot {
-        let mut entries = Vec::new();
-        for (key, target) in &self.targets {
-            for (id, object) in target.objects.iter().filter(|(_, it)| outlasts_restart(it)) {
-                entries.push(Entry {
-                    target: key.clone(),
-                    timeout: target.timeout,
-                    id: id.clone(),
-                    object: object.clone(),
-                });
-            }
-        }
-        Snapshot {
-            has_plain_copy: has_earlier_replica && !entries.is_empty(),
-            entries,
-        }
-    }
-
-    /// Replaces everything by what another process has stored.
-    pub(in crate::keep_live) fn restore(&mut self, now: Millis, stored: Stored) {
-        self.targets.clear();
-        for mut entry in stored.objects {
-            entry.object.restore(now);
-            let target = self.targets.entry(entry.target).or_insert(Target {
-                timeout: entry.timeout,
-                restored_until: Some(now + RECOVERY_TIMEOUT),
-                ..Target::default()
-            });
-            target.objects.insert(entry.id, entry.object);
+impl Encoded {
+    /// Returns the texts without objects. If there were none at all, an earlier release would keep those that it read last.
+    pub(in crate::keep_live) fn empty() -> Self {
+        Self {
+            digests: json(&Stored::empty(DIGEST_VERSION)),
+            plain: json(&Stored::empty(PLAIN_VERSION)),
+            left_out: 0,
         }
     }
 }
 
 impl Snapshot {
-    /// Returns the texts without any object, which need no key, unless it has objects.
-    pub(in crate::keep_live) fn encode_if_empty(&self) -> Option<Encoded> {
-        self.entries.is_empty().then(|| Encoded {
-            digests: json(&Stored::empty(DIGEST_VERSION)),
-            plain: json(&Stored::empty(PLAIN_VERSION)),
-            left_out: 0,
-        })
-    }
-
     /// Leaves out the largest objects until the rest fits, so that one cannot crowd the others out.
     pub(in crate::keep_live) fn encode(&self, key: &DigestKey) -> Encoded {
         let mut forms = Vec::from_iter(self.entries.iter().map(|entry| self.forms_of(entry, key)));
@@ -128,20 +78,13 @@ impl Snapshot {
         let has_values = digests.fields_mut().all(|field| !field.is_concealed());
         digests.fields_mut().for_each(|field| field.conceal(key));
 
-        let plain = (self.has_plain_copy && has_values).then(|| entry.clone());
+        let plain = (self.format == Format::Values && has_values).then(|| entry.clone());
         let both = std::iter::once(&digests).chain(&plain);
         Forms {
             size: both.map(|form| json(form).len() + 1).sum(),
             digests,
             plain,
         }
-    }
-}
-
-impl PartialEq for Snapshot {
-    /// Compares only what is stored of the objects.
-    fn eq(&self, other: &Self) -> bool {
-        self.has_plain_copy == other.has_plain_copy && json(&self.entries) == json(&other.entries)
     }
 }
 
@@ -166,7 +109,7 @@ impl Stored {
         read(plain, PLAIN_VERSION)
             .filter(|stored| !stored.is_partial)
             .or_else(|| read(digests?, DIGEST_VERSION))
-            .ok_or("it is damaged, or from a newer release")
+            .ok_or(DAMAGED)
     }
 
     /// Returns whether it has to be [unlocked](Self::unlock) before it is restored.
@@ -184,6 +127,14 @@ impl Stored {
         Ok(())
     }
 
+    pub(super) fn with_digests(key: Option<String>, objects: Vec<Entry>) -> Self {
+        Self {
+            key,
+            objects,
+            ..Self::empty(DIGEST_VERSION)
+        }
+    }
+
     fn empty(version: u32) -> Self {
         Self {
             version,
@@ -194,22 +145,7 @@ impl Stored {
     }
 }
 
-impl Entry {
-    fn fields_mut(&mut self) -> impl Iterator<Item = &mut EditedField> {
-        let edits = self.object.edits.iter_mut();
-        edits.flat_map(|edit| edit.fields.iter_mut().chain(&mut edit.lost))
-    }
-}
-
-/// The journal has the other unpushed edits, and they need only their fetch.
-fn outlasts_restart(object: &Object) -> bool {
-    let mut edits = object.edits.iter();
-    object.is_unfinished()
-        || object.repair.is_some()
-        || edits.any(|it| matches!(it.stage, Stage::Proposed(..)))
-}
-
-fn json(value: &impl Serialize) -> Vec<u8> {
+pub(super) fn json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value)
         .expect("because names, numbers and JSON values can be written as JSON")
 }

@@ -6,6 +6,7 @@ mod world;
 
 use applier_api::client::{APPLICATION, HELM_RELEASE, KUSTOMIZATION};
 use applier_api::run::{Failure, Objects};
+use layered_secrets::Texts;
 use model::keep_live::{DigestKey, Requester};
 use model::{FieldPath, Namespace, ObjectName, TypeId};
 use serde_json::json;
@@ -13,6 +14,7 @@ use status_store::ledger::ProposalState;
 
 pub(super) use self::world::World;
 use super::*;
+use crate::keep_live::earlier_replicas::Format;
 
 pub(super) const TIMEOUT: Millis = 600_000;
 
@@ -310,6 +312,6 @@ fn many_edits_still_stand_against_the_first_value() {
         world.edit(&count.to_string());
     }
     assert_eq!(world.apply("old"), "99");
-    let encoded = world.protections.snapshot(false).encode(&key(1));
+    let encoded = world.snapshot(Format::Digests).encode(&key(1));
     assert!(encoded.digests.len() < 16 << 10);
 }

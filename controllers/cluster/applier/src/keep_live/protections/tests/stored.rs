@@ -5,6 +5,7 @@ use super::*;
 /// What the release of each format has stored: an edit at each stage. Never edit them.
 const FORMAT_1: &str = include_str!("../../../../tests/fixtures/protections-1.json");
 const FORMAT_2: &str = include_str!("../../../../tests/fixtures/protections-2.json");
+const FORMAT_3: &str = include_str!("../../../../tests/fixtures/protections-3.jsonl");
 
 fn parsed(bytes: &[u8]) -> Value {
     serde_json::from_slice(bytes).unwrap()
@@ -25,7 +26,7 @@ fn format_1_is_read_whole_and_written_for_an_earlier_replica() {
     let mut world = World::beside_flux();
     world.restore(FORMAT_1.as_bytes(), None).unwrap();
 
-    let encoded = world.protections.snapshot(true).encode(&key(1));
+    let encoded = world.snapshot(Format::Values).encode(&key(1));
     assert_eq!(
         parsed(&encoded.plain),
         with_new_deadlines(FORMAT_1, world.now)
@@ -45,7 +46,7 @@ fn the_protections_of_an_earlier_leader_are_taken_over_without_their_values() {
     let mut world = World::beside_flux();
     world.restore(stored, None).unwrap();
 
-    let encoded = world.protections.snapshot(false).encode(&key(1));
+    let encoded = world.snapshot(Format::Digests).encode(&key(1));
     assert!(!String::from_utf8_lossy(&encoded.digests).contains("saffron"));
     world
         .restore(&encoded.plain, Some(&encoded.digests))
@@ -75,7 +76,7 @@ fn format_2_protects_and_a_later_format_is_not_read() {
 fn no_value_is_stored_and_another_key_restores_nothing() {
     let mut world = World::beside_flux();
     world.edit("hunter2");
-    let [own, other] = [1, 2].map(|byte| world.protections.snapshot(false).encode(&key(byte)));
+    let [own, other] = [1, 2].map(|byte| world.snapshot(Format::Digests).encode(&key(byte)));
 
     let text = String::from_utf8([&own.plain[..], &own.digests].concat()).unwrap();
     assert!(
@@ -96,9 +97,9 @@ fn no_value_is_stored_and_another_key_restores_nothing() {
 fn values_are_passed_on_during_an_update_and_digests_never_pass_for_values() {
     let mut world = World::beside_flux();
     world.edit("fix");
-    let first = world.protections.snapshot(true).encode(&key(1));
+    let first = world.snapshot(Format::Values).encode(&key(1));
     world.restore(&first.plain, Some(&first.digests)).unwrap();
-    let second = world.protections.snapshot(true).encode(&key(1));
+    let second = world.snapshot(Format::Values).encode(&key(1));
     assert!(
         String::from_utf8(second.plain)
             .unwrap()
@@ -106,8 +107,74 @@ fn values_are_passed_on_during_an_update_and_digests_never_pass_for_values() {
     );
 
     world.restart();
-    let third = world.protections.snapshot(true).encode(&key(1));
+    let third = world.snapshot(Format::Values).encode(&key(1));
     assert_eq!(parsed(&third.plain)["objects"], json!([]));
     world.restore(&third.plain, Some(&third.digests)).unwrap();
     assert_eq!(world.apply("old"), "fix");
+}
+
+fn texts_of(lines: &str) -> Texts {
+    lines.lines().map(|line| line.as_bytes().into()).collect()
+}
+
+#[test]
+fn format_3_has_all_that_format_2_has() {
+    let mut world = World::beside_flux();
+    let stored = Stored::of_texts(&texts_of(FORMAT_3)).unwrap();
+    world.take_over(stored).unwrap();
+    let again = Stored::of_texts(&world.texts()).unwrap();
+    world.take_over(again).unwrap();
+
+    let encoded = world.snapshot(Format::Digests).encode(&key(1));
+    assert_eq!(
+        parsed(&encoded.digests),
+        with_new_deadlines(FORMAT_2, world.now)
+    );
+}
+
+#[test]
+fn texts_of_a_later_format_or_without_their_object_are_not_read() {
+    let later = FORMAT_3.replace(r#""version":3,"key""#, r#""version":4,"key""#);
+    let mut without_object = texts_of(FORMAT_3);
+    without_object.retain(|text| !text.starts_with(br#"{"Object""#));
+    for texts in [texts_of(&later), without_object] {
+        assert!(Stored::of_texts(&texts).is_err());
+    }
+}
+
+#[test]
+fn an_edit_adds_one_text_without_its_value_and_leaves_the_others() {
+    let mut world = World::beside_flux();
+    // So many that the oldest are joined.
+    for count in 0..40 {
+        let before = world.texts();
+        world.edit(&format!("hunter{count}"));
+        let after = world.texts();
+
+        let added = Vec::from_iter(after.difference(&before));
+        let expected = if (1..32).contains(&count) { 1 } else { 2 };
+        assert_eq!(added.len(), expected, "{count}");
+        let has_value = |text: &&Arc<[u8]>| String::from_utf8_lossy(text).contains("hunter");
+        assert!(!added.iter().any(has_value));
+    }
+}
+
+#[test]
+fn an_unchanged_object_is_neither_copied_nor_encoded_again() {
+    let (mut world, mut encoder) = (World::beside_flux(), TextEncoder::default());
+    world.edit("fix");
+    let first = world.snapshot(Format::Layers);
+    world.pass(1_000);
+    let second = world.protections.snapshot(Format::Layers, &first);
+    assert!(second.is_same_as(&first));
+
+    let [before, after, with_other_key] = [(&first, 1), (&second, 1), (&second, 2)]
+        .map(|(snapshot, byte)| encoder.encode(snapshot, &key(byte)).0);
+    let [one, other] = [&before, &after].map(|texts| texts.first().unwrap());
+    assert!(Arc::ptr_eq(one, other) && !with_other_key.contains(one));
+
+    world.edit("next");
+    let third = world.protections.snapshot(Format::Layers, &second);
+    let for_earlier = world.protections.snapshot(Format::Digests, &third);
+    assert!(!third.is_same_as(&second) && !for_earlier.is_same_as(&third));
 }

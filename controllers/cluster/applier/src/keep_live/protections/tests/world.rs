@@ -236,10 +236,9 @@ impl World {
     }
 
     pub(in crate::keep_live::protections) fn restart(&mut self) {
-        let encoded = self.protections.snapshot(false).encode(&key(1));
+        let texts = self.texts();
         self.protections = Protections::default();
-        self.restore(&encoded.plain, Some(&encoded.digests))
-            .unwrap();
+        self.take_over(Stored::of_texts(&texts).unwrap()).unwrap();
         self.protections.configure(&target(), TIMEOUT);
         self.pass(1);
     }
@@ -249,7 +248,19 @@ impl World {
         plain: &[u8],
         digests: Option<&[u8]>,
     ) -> Result<(), &'static str> {
-        let mut stored = Stored::decode(plain, digests)?;
+        self.take_over(Stored::decode(plain, digests)?)
+    }
+
+    pub(super) fn snapshot(&self, format: Format) -> Snapshot {
+        self.protections.snapshot(format, &Snapshot::default())
+    }
+
+    pub(super) fn texts(&self) -> Texts {
+        let snapshot = self.snapshot(Format::Layers);
+        TextEncoder::default().encode(&snapshot, &key(1)).0
+    }
+
+    pub(super) fn take_over(&mut self, mut stored: Stored) -> Result<(), &'static str> {
         if stored.needs_key() {
             stored.unlock(&key(1))?;
         }
