@@ -265,6 +265,7 @@ impl Reconcilers {
             self.loaded,
             stop.orders.clone(),
         ));
+        tasks.spawn(git_target::edit_records::follow(Arc::clone(&context)));
         let resolver = context.settings.attribution.as_ref();
         if let Some(unresolved) = resolver.map(|it| it.unresolved().clone()) {
             tasks.spawn(kube_provider::authors::follow(

@@ -7,9 +7,10 @@
 //!
 //! [`order`] defines the requests, `placement` assigns targets to actors, `restarts` schedules restarts, `event_loop`
 //! is the main loop, `workers` starts actors, `stores` manages the branch writers' files on disk, and `term`
-//! chooses their directory.
+//! chooses their directory. `edit_records` stores the records of edits.
 
 mod catalogs;
+mod edit_records;
 mod event_loop;
 mod keyring;
 pub mod order;
@@ -21,6 +22,7 @@ mod stores;
 mod term;
 mod workers;
 
+pub use edit_records::{RecordCopy, RecordProblems};
 pub use event_loop::{Settings, Supervisor};
 pub use helm_service::{ChartLogin, ChartPrefix, HelmSettings, clean_up as stop_helm};
 pub use order::{

@@ -125,6 +125,7 @@ pub struct SupervisorHandle {
     pub(crate) commands: mpsc::Sender<Command>,
     pub(crate) directory: DirectoryReader,
     pub(crate) checkpoints: Checkpoints,
+    pub(crate) record_problems: status_store::Reader<crate::RecordProblems>,
 }
 
 /// The targets to drain.
@@ -173,6 +174,11 @@ impl SupervisorHandle {
     /// Returns the directory of running actors.
     pub fn directory(&self) -> &DirectoryReader {
         &self.directory
+    }
+
+    /// Returns what is wrong with the stored records of edits.
+    pub fn record_problems(&self) -> &status_store::Reader<crate::RecordProblems> {
+        &self.record_problems
     }
 
     /// Returns the checkpoints of the watches, which the caller restores and stores.

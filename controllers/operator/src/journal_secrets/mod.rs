@@ -1,5 +1,7 @@
 //! Keeps the backup of the journals in Secrets, while this process leads. [`secrets`] has their layout.
+//! [`edit_records`] does the same for the records of edits.
 
+mod edit_records;
 mod secrets;
 
 use std::convert::Infallible;
@@ -10,6 +12,7 @@ use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 use writer::journal::Backup;
 
+pub(crate) use self::edit_records::RecordSecrets;
 use self::secrets::{CAPACITY, Failure, Secrets};
 use crate::leader_election::Leadership;
 use crate::settings::Settings;

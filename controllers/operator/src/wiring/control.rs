@@ -20,7 +20,7 @@ use writer::record::Recorder;
 
 use super::{admission, push_receiver};
 use crate::flags::value::Listen;
-use crate::journal_secrets::JournalSecrets;
+use crate::journal_secrets::{JournalSecrets, RecordSecrets};
 use crate::leader_election::Leadership;
 use crate::metrics::Metrics;
 use crate::servers::Bound;
@@ -101,6 +101,8 @@ impl Control {
             .map(|leadership| JournalSecrets::start(settings, client.clone(), leadership));
         if let Some(secrets) = &journal_secrets {
             supervisor.use_backup(secrets.backup.clone());
+            let copy = RecordSecrets::new(settings, client.clone(), secrets.backup.clone());
+            supervisor.use_record_copy(Box::new(copy));
         }
         supervisor.publish_mirrors_to(mirrors.clone());
         let reconcilers = Reconcilers::new(

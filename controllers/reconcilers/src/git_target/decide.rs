@@ -11,8 +11,8 @@ use supervisor::MirrorOrder;
 
 use super::observe::Observed;
 use super::{
-    admission, controller_owned, coordination, deletions, gates, in_sync, keep_live, layout,
-    sharing, stale_overrides, unwritten,
+    admission, controller_owned, coordination, deletions, edit_records, gates, in_sync, keep_live,
+    layout, sharing, stale_overrides, unwritten,
 };
 use crate::convert::{conditions, times};
 use crate::object_key::is_leaving;
@@ -156,6 +156,7 @@ fn evaluate(
     deletions::note(observed, &mut set);
     controller_owned::note(observed, &mut set);
     keep_live::note(observed, &mut set);
+    edit_records::note(observed, &mut set);
     in_sync::note(observed, &mut set);
     set
 }

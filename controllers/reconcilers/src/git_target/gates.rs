@@ -232,7 +232,7 @@ fn failing(
     refused(observed, matches).filter(|_| !captures_edits(observed))
 }
 
-fn captures_edits(observed: &Observed) -> bool {
+pub(super) fn captures_edits(observed: &Observed) -> bool {
     observed.subject.object.spec.capture == Some(crds::git_target::Capture::Edits)
 }
 

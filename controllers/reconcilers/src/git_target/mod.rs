@@ -8,6 +8,7 @@ pub(crate) mod controller_owned;
 mod coordination;
 mod decide;
 pub(crate) mod deletions;
+pub(crate) mod edit_records;
 mod encryption;
 mod gates;
 mod helm;

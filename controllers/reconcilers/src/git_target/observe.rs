@@ -63,6 +63,7 @@ pub(super) struct Observed {
     pub(super) unreported: std::collections::BTreeSet<model::TypeId>,
     /// Why the target's checkpoints are not being stored.
     pub(super) checkpoint_error: Option<String>,
+    pub(super) record_problems: Arc<supervisor::RecordProblems>,
     /// What the supervisor was last asked for.
     pub(super) order: Option<MirrorOrder>,
     pub(super) generation: u64,
@@ -144,6 +145,7 @@ pub(super) fn observe(
             .uid
             .as_ref()
             .and_then(|uid| context.checkpoints.error_of(uid)),
+        record_problems: context.supervisor.record_problems().now(),
         order: memory.order.clone(),
         generation: memory.generation,
         resynced: memory.resynced.clone(),

@@ -21,6 +21,7 @@ use supervisor::TargetEncryption;
 mod in_sync;
 mod last_known;
 mod sharing;
+mod stores;
 
 use super::decide::{Decision, Mirror, decide};
 use super::encryption::Prepared;
@@ -177,6 +178,7 @@ fn new() -> Observed {
         now: NOW,
         subject,
         checkpoint_error: None,
+        record_problems: Arc::default(),
         helm: Ok(None),
         lookup: None,
         keep_live: None,

@@ -77,7 +77,7 @@ pub struct Supervisor {
     /// Aborts all Git sessions.
     calls: CancellationToken,
     drain: Option<shutdown::Drain>,
-    edit_records: edit_records::Saver,
+    edit_records: edit_records::SaverSlot,
 }
 
 /// The actor to restart.
@@ -90,10 +90,12 @@ impl Supervisor {
     /// Creates an empty supervisor and its handle. The supervisor publishes its running actors to `directory`.
     pub fn new(settings: Settings, directory: DirectoryWriter) -> (Self, SupervisorHandle) {
         let (sender, commands) = mpsc::channel(INBOX_CAPACITY);
+        let edit_records = edit_records::SaverSlot::new();
         let handle = SupervisorHandle {
             commands: sender,
             directory: directory.reader(),
             checkpoints: source::Checkpoints::default(),
+            record_problems: edit_records.problems(),
         };
         let mut lookups = Lookups::default();
         lookups.catalogs.helm = settings
@@ -117,7 +119,7 @@ impl Supervisor {
             next_incarnation: 1,
             calls: CancellationToken::new(),
             drain: None,
-            edit_records: edit_records::Saver::default(),
+            edit_records,
         };
         (supervisor, handle)
     }

@@ -29,7 +29,7 @@ use status_store::Reader;
 use writer_state::save::AcceptedSave;
 
 pub use backup::{Archive, Backup};
-pub use edit_records::EditRecords;
+pub use edit_records::{EditRecords, LoadedRecords};
 pub use external::ExternalJournals;
 pub use file::FileStore;
 pub use log::{EncodedRecord, Log, RecordId, Summary, Update};

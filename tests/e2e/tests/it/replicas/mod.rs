@@ -5,6 +5,7 @@ mod deployment;
 mod protections;
 mod replacement;
 mod service;
+mod stores;
 mod suite_replicas;
 mod suite_rolling_update;
 

@@ -35,6 +35,7 @@ enum Priority {
     Edit,
     /// A snapshot restores it, without its author.
     Mirrored,
+    /// The record of an edit from an earlier release, until it is in its own Secrets.
     History,
 }
 

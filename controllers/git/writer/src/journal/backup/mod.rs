@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use model::Uid;
 use tokio::sync::Notify;
 
+use super::edit_records::{EditRecords, is_header};
 use super::{EncodedRecord, FileStore, JournalError, RecordId, Store, Summary, Update};
 pub use archive::Archive;
 
@@ -65,6 +66,15 @@ impl Backup {
             backup: self.clone(),
             loss: None,
         })
+    }
+
+    /// Returns the records of edits that an earlier release has left in its archive. They stay in it until they are
+    /// [removed](Self::remove). It may block.
+    pub fn inherited_edit_records(&self) -> Vec<EncodedRecord> {
+        let state = self.once_loaded();
+        let records = state.inherited.get(&EditRecords::uid());
+        let records = records.into_iter().flatten();
+        records.filter(|it| !is_header(it)).cloned().collect()
     }
 
     /// Waits until a record has been added or removed since the last call.

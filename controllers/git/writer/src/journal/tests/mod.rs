@@ -1,6 +1,7 @@
 //! The file journal under truncation, corruption, a full disk and deletion.
 
 mod backup;
+mod edit_records;
 mod edits;
 mod formats;
 mod locking;
