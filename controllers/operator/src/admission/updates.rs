@@ -5,27 +5,29 @@ use applier::keep_live::KeepLive;
 use model::keep_live::{Requester, Update};
 use model::{Namespace, ObjectName, ResourceId, TypeId};
 use serde::Deserialize;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 /// Takes the reviews of the mutating webhook.
 pub(crate) struct UpdateSink(pub(crate) KeepLive);
 
 #[derive(Deserialize)]
-struct Envelope {
-    request: Request,
+struct Envelope<Object: Default> {
+    request: Request<Object>,
 }
 
+/// `Object` is the form in which the objects are read, if at all.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Request {
+struct Request<Object: Default> {
     uid: String,
     resource: Resource,
     sub_resource: String,
     namespace: String,
     name: String,
     user_info: UserInfo,
-    object: Value,
-    old_object: Value,
+    object: Object,
+    old_object: Object,
     options: Value,
 }
 
@@ -45,10 +47,13 @@ struct UserInfo {
 
 impl ReviewSink for UpdateSink {
     fn receive(&self, body: &[u8]) -> Result<(String, Answer), String> {
-        // The parser's message may quote the body.
-        let Envelope { request } = serde_json::from_slice(body)
-            .map_err(|_| "the body is not an AdmissionReview of admission.k8s.io/v1")?;
-        let answer = self.patch(&request).map_or(Answer::Allow, Answer::Patch);
+        // Most objects of a run have no edit, and reading them is most of the work.
+        let request = Request::<IgnoredAny>::parse(body)?;
+        let patch = match request.id().filter(|id| self.0.follows_object(id)) {
+            Some(id) => self.patch(&id, &Request::parse(body)?),
+            None => None,
+        };
+        let answer = patch.map_or(Answer::Allow, Answer::Patch);
         Ok((request.uid, answer))
     }
 
@@ -60,17 +65,29 @@ impl ReviewSink for UpdateSink {
     }
 }
 
+impl<Object: Default + DeserializeOwned> Request<Object> {
+    fn parse(body: &[u8]) -> Result<Self, &'static str> {
+        // The parser's message may quote the body.
+        let Envelope { request } = serde_json::from_slice::<Envelope<Object>>(body)
+            .map_err(|_| "the body is not an AdmissionReview of admission.k8s.io/v1")?;
+        Ok(request)
+    }
+
+    fn id(&self) -> Option<ResourceId> {
+        Some(ResourceId {
+            type_id: TypeId::new(&*self.resource.group, &*self.resource.resource),
+            namespace: Some(Namespace::new(&*self.namespace).ok()?),
+            name: ObjectName::new(&*self.name).ok()?,
+        })
+    }
+}
+
 impl UpdateSink {
-    fn patch(&self, request: &Request) -> Option<Vec<u8>> {
+    fn patch(&self, id: &ResourceId, request: &Request<Value>) -> Option<Vec<u8>> {
         let is_update = request.object.is_object() && request.old_object.is_object();
         if !is_update || !request.sub_resource.is_empty() {
             return None;
         }
-        let id = ResourceId {
-            type_id: TypeId::new(&*request.resource.group, &*request.resource.resource),
-            namespace: Some(Namespace::new(&*request.namespace).ok()?),
-            name: ObjectName::new(&*request.name).ok()?,
-        };
         let update = Update {
             requester: Requester {
                 username: &request.user_info.username,
@@ -80,7 +97,7 @@ impl UpdateSink {
             live: &request.old_object,
             written: &request.object,
         };
-        let kept = self.0.review_update(&id, update)?;
+        let kept = self.0.review_update(id, update)?;
         serde_json::to_vec(&json_patch::diff(&request.object, &kept)).ok()
     }
 }
