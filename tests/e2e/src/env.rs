@@ -50,7 +50,7 @@ pub struct EnvOptions {
     pub values: Value,
     /// The operator's ports; free ones by default.
     pub ports: Option<Ports>,
-    /// The operator binary; the one of this build by default.
+    /// The operator binary; by default the one in `OPERATOR_PROGRAM`, or else that of this build.
     pub program: Option<PathBuf>,
 }
 
@@ -63,7 +63,7 @@ impl Default for EnvOptions {
             prune: "OnEvent".to_owned(),
             values: json!({}),
             ports: None,
-            program: None,
+            program: std::env::var_os("OPERATOR_PROGRAM").map(Into::into),
         }
     }
 }

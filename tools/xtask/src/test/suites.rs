@@ -81,7 +81,7 @@ const COMPANY: &[&str] = &[
 const GIT_HOSTS: &[&str] = &["repository", "pull-requests", "receiver"];
 const PACKAGING: &[&str] = &["operator", "supervisor", "charts", "image"];
 const PLANNING: &[&str] = &["kustomize", "manifests", "planning"];
-const STORED_STATE: &[&str] = &["writer-state", "writer", "status-store"];
+const STORED_STATE: &[&str] = &["writer-state", "writer", "status-store", "layered-secrets"];
 
 #[rustfmt::skip]
 pub(super) static ALL: &[Shard] = &[
@@ -342,6 +342,9 @@ pub(super) static BENCHMARKS: &[Measurement] = &[
     ] },
     Measurement { name: "applications", about: "one target for 30 and for 300 applications", steps: &[
         Benchmark("applications::recorded::benchmark_"),
+    ] },
+    Measurement { name: "edits", about: "the bytes written to Secrets and the CPU for an edit, among few and many records", steps: &[
+        Benchmark("applications::edit_costs::benchmark_"),
     ] },
     Measurement { name: "authors", about: "commits and CPU for ten authors who edit in turn", steps: &[
         Benchmark("author_windows::"),

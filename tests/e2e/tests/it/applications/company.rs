@@ -63,14 +63,20 @@ impl Company {
 
     /// The same, with more values.
     pub(crate) fn with_webhook_and(values: &Value) -> Result<Self> {
+        Self::with_webhook_on(ControlPlane::builder(), values)
+    }
+
+    /// The same, on another control plane.
+    pub(crate) fn with_webhook_on(
+        control_plane: testkit::control_plane::ControlPlaneBuilder,
+        values: &Value,
+    ) -> Result<Self> {
         let readme = json!({"attribution": {"admission": {"enabled": true}}, "rbac": {"userRoles": true}, "kubeProvider": {"allowedGitTargets": null}});
         let options = EnvOptions {
             values: e2e::chart::overlay(readme, values),
             ..EnvOptions::default()
         };
-        let control_plane = ControlPlane::builder()
-            .controllers(Controllers::Cluster)
-            .start()?;
+        let control_plane = control_plane.controllers(Controllers::Cluster).start()?;
         let company = Self::on(TestEnv::prepare(&options, control_plane)?)?;
         company.add_user("ada")?;
         Ok(company)

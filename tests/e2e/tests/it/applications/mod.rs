@@ -5,6 +5,7 @@
 
 mod argocd;
 pub(crate) mod company;
+mod edit_costs;
 mod editor;
 mod flux;
 mod helm_by_hand;

@@ -1,6 +1,7 @@
 //! Many Kustomizations whose status is written by hand, as Flux would leave it.
 #![allow(clippy::print_stdout, reason = "the benchmark prints its figures")]
 
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 use anyhow::{Result, ensure};
@@ -45,13 +46,24 @@ pub(crate) fn applied(
 ///
 /// Each is a ConfigMap `app-N` in `shop`, from a base and two overlays of which one is deployed.
 pub(crate) fn deploy(terminal: &Terminal, url: &str, count: usize) -> Result<()> {
+    deploy_in(terminal, url, count, |_| "shop".to_owned())
+}
+
+/// The same, with a namespace for each number.
+pub(super) fn deploy_in(
+    terminal: &Terminal,
+    url: &str,
+    count: usize,
+    namespace_of: fn(usize) -> String,
+) -> Result<()> {
+    let namespaces = Vec::from_iter((0..count).map(namespace_of));
     let names = Vec::from_iter((0..count).map(|number| format!("app-{number}")));
     let child = |name: &String| kustomization(name, &format!("./apps/{name}/production"));
-    for name in &names {
+    for (name, namespace) in names.iter().zip(&namespaces) {
         let document = format!(
             "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\ndata:\n  color: blue\n"
         );
-        let overlay = "namespace: shop\nresources:\n  - ../base\n".to_owned();
+        let overlay = format!("namespace: {namespace}\nresources:\n  - ../base\n");
         for (path, text) in [
             (format!("apps/{name}/base/settings.yaml"), document),
             (
@@ -84,14 +96,14 @@ pub(crate) fn deploy(terminal: &Terminal, url: &str, count: usize) -> Result<()>
             children,
         ),
     ];
-    for name in &names {
+    for (name, namespace) in names.iter().zip(&namespaces) {
         let labels = json!({format!("{KUSTOMIZE}/name"): name, format!("{KUSTOMIZE}/namespace"): "flux-system"});
         objects.push(applied(
             child(name),
             commit.trim(),
-            [format!("shop_{name}__ConfigMap")].into_iter(),
+            [format!("{namespace}_{name}__ConfigMap")].into_iter(),
         ));
-        objects.push(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "shop", "labels": labels}, "data": {"color": "blue"}}));
+        objects.push(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": namespace, "labels": labels}, "data": {"color": "blue"}}));
     }
     objects[2]["spec"]["suspend"] = true.into();
 
@@ -105,9 +117,10 @@ pub(crate) fn deploy(terminal: &Terminal, url: &str, count: usize) -> Result<()>
         ]),
     )?;
     terminal.home.write("objects.json", list(objects))?;
-    let apply = "kubectl create namespace flux-system; kubectl create namespace shop
-        kubectl apply -f crds.json";
-    terminal.run(apply)?;
+    for namespace in BTreeSet::from_iter(namespaces) {
+        terminal.run(&format!("kubectl create namespace {namespace}"))?;
+    }
+    terminal.run("kubectl create namespace flux-system; kubectl apply -f crds.json")?;
     wait::until_ok("the CRDs", wait::GENEROUS, || {
         // It fails instead of waiting while a CRD has no conditions.
         terminal.run("kubectl wait --for=condition=Established -f crds.json")
