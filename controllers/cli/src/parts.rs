@@ -16,9 +16,13 @@ pub(crate) struct Part {
 
 impl Part {
     /// Returns the parts in the order of their first fields. Without results for each field, the edit is one part.
+    ///
+    /// The annotation `kubernetes.io/change-cause` has no result of its own, so only such a single part names it.
     pub(crate) fn all_of(change: &GitChange) -> Vec<Self> {
         let edit = &change.status;
-        if edit.fields.is_empty() {
+        let is_whole_update = change.spec.operation == "Update"
+            && matches!(edit.fields.as_slice(), [only] if only.field.is_empty());
+        if edit.fields.is_empty() || is_whole_update {
             return vec![Self {
                 fields: change.spec.fields.clone(),
                 status: edit.clone(),
@@ -87,5 +91,26 @@ fn status_of(field: &FieldStatus, edit: &Status, is_whole_edit: bool) -> Status 
             false => Vec::new(),
         },
         ..Status::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::test_changes::{edit, refused, with};
+
+    #[test]
+    fn an_update_of_the_whole_object_keeps_its_names_and_its_loss() {
+        let whole = with(refused("Autoscaled"), &json!({"field": ""}));
+        let status = with(
+            refused("Autoscaled"),
+            &json!({"lost": true, "fields": [whole]}),
+        );
+        let parts = Part::all_of(&edit(0, &[".a", ".b"], &status));
+        assert_eq!(parts.len(), 1);
+        assert_eq!(parts[0].fields, [".a", ".b"]);
+        assert_eq!(parts[0].status.lost, Some(true));
     }
 }

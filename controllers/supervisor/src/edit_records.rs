@@ -23,6 +23,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 const IDLE_INTERVAL: Duration = Duration::from_secs(30);
 /// How long it is reported that stored records could not be read.
 const LOSS_REPORT_TIME: Duration = Duration::from_secs(600);
+/// How long the start waits for the copy of a whole file.
+const COPY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A copy of the records for a leader that does not get the data directory of its predecessor.
 pub trait RecordCopy: Send + Sync {
@@ -63,8 +65,11 @@ impl Saver {
         stop: CancellationToken,
     ) -> Option<()> {
         let (loaded, mut store) = spawn_blocking(move || (store.load(), store)).await.ok()?;
-        let LoadedRecords { records, losses } = self.with_copy(loaded).await;
-        let unreadable = self.log.restore_edits(&records);
+        let (LoadedRecords { records, losses }, harmless) = match &self.copy {
+            Some(copy) => with_copy(loaded, copy.load()).await,
+            None => (loaded, 0),
+        };
+        let unreadable = self.log.restore_edits(&records) - harmless;
         let has_loss = unreadable > 0 || !losses.is_empty();
         if has_loss {
             let cause = losses.join("; ");
@@ -109,17 +114,6 @@ impl Saver {
         }
     }
 
-    /// A whole file is never older than its copy.
-    async fn with_copy(&self, mut loaded: LoadedRecords) -> LoadedRecords {
-        let is_whole = !loaded.records.is_empty() && loaded.losses.is_empty();
-        if let Some(copy) = self.copy.as_ref().filter(|_| !is_whole) {
-            let copied = copy.load().await;
-            loaded.records.extend(copied.records);
-            loaded.losses.extend(copied.losses);
-        }
-        loaded
-    }
-
     /// Returns the first failure, and the store.
     async fn save(
         &mut self,
@@ -134,5 +128,45 @@ impl Saver {
             failure = failure.or(copy.save(records, now).await.err());
         }
         Some((failure, store))
+    }
+}
+
+/// Adds the copy, which is newer than the file if that could not be written. Beside a whole file, what is wrong with the
+/// copy is no loss, so this also returns how many of the records are unreadable without harm.
+async fn with_copy(
+    mut loaded: LoadedRecords,
+    copy: BoxFuture<'_, LoadedRecords>,
+) -> (LoadedRecords, usize) {
+    if loaded.records.is_empty() || !loaded.losses.is_empty() {
+        let copied = copy.await;
+        loaded.records.extend(copied.records);
+        loaded.losses.extend(copied.losses);
+        return (loaded, 0);
+    }
+    let copied = timeout(COPY_TIMEOUT, copy).await.unwrap_or_default();
+    let harmless = ChangeLog::default().restore_edits(&copied.records);
+    loaded.records.extend(copied.records);
+    (loaded, harmless)
+}
+
+#[cfg(test)]
+mod copy_tests {
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    fn one_record(losses: Vec<String>) -> LoadedRecords {
+        let records = vec![EncodedRecord::from(b"unreadable".as_slice())];
+        LoadedRecords { records, losses }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_copy_of_a_whole_file_adds_its_records_but_no_loss_and_no_long_wait() {
+        let damaged = Box::pin(ready(one_record(vec!["damaged".to_owned()])));
+        let (both, harmless) = with_copy(one_record(Vec::new()), damaged).await;
+        assert_eq!((both.records.len(), both.losses.len(), harmless), (2, 0, 1));
+
+        let (file, _) = with_copy(one_record(Vec::new()), Box::pin(pending())).await;
+        assert_eq!((file.records.len(), file.losses.len()), (1, 0));
     }
 }

@@ -16,10 +16,24 @@ use crate::result::{WINDOW_SECONDS, Whereabouts as _, received, sequence};
 
 /// How long before a save a change counts as recent, in seconds.
 const RECENT: i64 = 300;
+/// An edit with such a reason is never pending, so no earlier save has had to report it. `Paused` is on purpose.
+const REFUSED_ON_ARRIVAL: [RefusalCode; 4] = [
+    RefusalCode::NotWatched,
+    RefusalCode::AppliedElsewhere,
+    RefusalCode::UnknownEditor,
+    RefusalCode::WrittenAsApplier,
+];
 
 #[derive(Deserialize)]
 pub(super) struct ChangeList {
     pub(super) items: Vec<GitChange>,
+}
+
+/// The names of the changes that were listed before the request.
+#[derive(Default)]
+pub(super) struct Earlier {
+    pub(super) pending: BTreeSet<String>,
+    pub(super) ended: BTreeSet<String>,
 }
 
 /// The fields of one change that share a result.
@@ -37,13 +51,16 @@ impl ChangeList {
         self
     }
 
-    /// Returns the names of the changes that are no longer pending.
-    pub(super) fn ended(&self) -> BTreeSet<String> {
-        let ended = self
-            .items
-            .iter()
-            .filter(|it| it.status.state != State::Pending);
-        ended.map(|it| name_of(it).to_owned()).collect()
+    pub(super) fn names(&self) -> Earlier {
+        let mut names = Earlier::default();
+        for change in &self.items {
+            let set = match change.status.state == State::Pending {
+                true => &mut names.pending,
+                false => &mut names.ended,
+            };
+            set.insert(name_of(change).to_owned());
+        }
+        names
     }
 
     /// Prefers a pending edit, since other targets list only what they leave out.
@@ -62,7 +79,12 @@ impl ChangeList {
     }
 
     /// Returns the last recent change of each field that may be by the request's creator, oldest first.
-    pub(super) fn before(&self, request: &CommitRequest) -> Vec<Entry<'_>> {
+    /// One that was pending before the request is recent at any age.
+    pub(super) fn before(
+        &self,
+        request: &CommitRequest,
+        earlier: Option<&Earlier>,
+    ) -> Vec<Entry<'_>> {
         let status = request.status.clone().unwrap_or_default();
         let created = request.metadata.creation_timestamp.as_ref();
         let created = created.map_or(0, |at| at.0.as_second());
@@ -71,7 +93,8 @@ impl ChangeList {
             // The operator receives an edit a moment after it was made.
             let is_recent = (-1..=RECENT).contains(&(created - received(change)));
             let is_saved = status.commit.is_some() && change.status.commit == status.commit;
-            let is_open = is_recent || change.status.waits_for_failed_release();
+            let was_pending = earlier.is_some_and(|it| it.pending.contains(name_of(change)));
+            let is_open = is_recent || was_pending || change.status.waits_for_failed_release();
             is_saved || (is_open && authors.is_none_or(|(creator, author)| creator == author))
         }));
         changes.retain(|change| change.spec.object.is_some());
@@ -112,10 +135,12 @@ pub(super) fn of_this_save<'a>(
     entries.retain(|entry| {
         let (change, status) = (entry.change, entry.status());
         let has_its_commit = status.commit.is_some() && status.commit == first.status.commit;
-        // Such an edit is never pending, so no earlier save has had to report it.
-        let is_unwatched = status.reason.as_deref() == Some(RefusalCode::NotWatched.as_str())
+        let reason = status.reason.as_deref();
+        let is_just_refused = REFUSED_ON_ARRIVAL
+            .iter()
+            .any(|code| reason == Some(code.as_str()))
             && received(first) - received(change) <= WINDOW_SECONDS;
-        sequence(change) >= sequence(first) || has_its_commit || is_unwatched
+        sequence(change) >= sequence(first) || has_its_commit || is_just_refused
     });
     entries
 }

@@ -1,7 +1,6 @@
 //! Decides the exit code and the text of a save. Pure.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
 use anyhow::anyhow;
 use crds::CommitRequest;
@@ -10,7 +9,7 @@ use crds::views::change::{EditResult, State};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 
-use super::changes::{ChangeList, Entry, of_this_save};
+use super::changes::{ChangeList, Earlier, Entry, of_this_save};
 use crate::result::{Whereabouts as _, sequence};
 use crate::{Exit, Problem};
 
@@ -26,8 +25,8 @@ pub(super) struct Outcome {
     pub(super) changes: Option<ChangeList>,
     /// Whether those are the copies in the request's namespace, because the target's own may not be read.
     pub(super) has_only_copies: bool,
-    /// Without `--all`, the names of the changes that had ended before the request.
-    pub(super) earlier: Option<BTreeSet<String>>,
+    /// Without `--all`, the changes that were listed before the request.
+    pub(super) earlier: Option<Earlier>,
     pub(super) waits_for_rollout: bool,
 }
 
@@ -58,9 +57,9 @@ impl Outcome {
         let is_missing = |it: &Entry<'_>| {
             it.is_missing() && (it.change.spec.author.is_some() || !self.has_saved())
         };
-        // The other reasons are about commits that the cluster lacks.
+        // Without the changes, only the target can tell of a refusal. The other reasons are about commits that the cluster lacks.
         let lag = self.in_sync().filter(|it| {
-            self.earlier.is_none()
+            (self.earlier.is_none() || self.changes.is_none())
                 && !matches!(
                     Reason::from_word(&it.reason),
                     Some(Reason::Succeeded | Reason::GitAhead | Reason::ApplyFailed)
@@ -206,14 +205,16 @@ impl Outcome {
     /// Returns the changes that are listed, oldest first.
     fn recent(&self) -> Vec<Entry<'_>> {
         let lists = self.changes.iter();
-        lists.flat_map(|it| it.before(&self.request)).collect()
+        lists
+            .flat_map(|it| it.before(&self.request, self.earlier.as_ref()))
+            .collect()
     }
 
     /// Returns those that decide the exit code.
     fn counted(&self) -> Vec<Entry<'_>> {
         let recent = self.recent();
         match &self.earlier {
-            Some(ended) => of_this_save(recent, ended),
+            Some(earlier) => of_this_save(recent, &earlier.ended),
             None => recent
                 .into_iter()
                 .filter(|it| it.is_last_of_object)

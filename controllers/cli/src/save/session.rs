@@ -91,7 +91,7 @@ impl Session {
             let limit = self.deadline.duration_since(Instant::now()) / 4;
             let listing = tokio::time::timeout(limit, self.changes_of(&spec.git_target_ref));
             let changes = listing.await.ok().and_then(|(changes, _)| changes);
-            earlier = Some(changes.map(|it| it.ended()).unwrap_or_default());
+            earlier = Some(changes.map(|it| it.names()).unwrap_or_default());
         }
         let mut request = CommitRequest::new("", spec);
         request.metadata.name = None;

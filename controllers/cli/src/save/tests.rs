@@ -1,5 +1,6 @@
 use serde_json::{Value, from_value, json};
 
+use super::changes::Earlier;
 use super::outcome::Outcome;
 use crate::Exit::{Fine, NothingPending, Refused, Unconfirmed};
 use crate::test_changes::{committed, json_of_edit, partly, refused};
@@ -79,10 +80,16 @@ fn own_outcome(ready: &str, edits: &[(i64, &str, &Value, bool)]) -> Outcome {
     let items = edits
         .iter()
         .map(|(age, field, status, _)| json_of_edit(noon - age, &[*field], status));
-    let ended = edits.iter().filter(|(.., was_pending)| !was_pending);
+    let names = |was_pending: bool| {
+        let matching = edits.iter().filter(|edit| edit.3 == was_pending);
+        matching.map(|(age, ..)| (noon - age).to_string()).collect()
+    };
     Outcome {
         changes: from_value(json!({"items": Vec::from_iter(items)})).unwrap(),
-        earlier: Some(ended.map(|(age, ..)| (noon - age).to_string()).collect()),
+        earlier: Some(Earlier {
+            pending: names(true),
+            ended: names(false),
+        }),
         ..outcome(ready, "False ChangesNotWritten", &[])
     }
 }
@@ -104,6 +111,45 @@ fn a_plain_save_fails_only_for_its_own_edits() {
     ] {
         let outcome = own_outcome(ready, &edits);
         assert_eq!(outcome.verdict().unwrap(), verdict, "{:#?}", outcome.report());
+    }
+}
+
+#[test]
+fn an_edit_that_was_just_refused_on_arrival_fails_the_save_unless_it_was_paused() {
+    for (reason, verdict) in [
+        ("AppliedElsewhere", Refused),
+        ("UnknownEditor", Refused),
+        ("WrittenAsApplier", Refused),
+        ("Paused", Fine),
+    ] {
+        let (refusal, pushed) = (&refused(reason), &committed("abc"));
+        let edits = [(9, ".a", refusal, false), (5, ".b", pushed, true)];
+        let outcome = own_outcome("True Committed", &edits);
+        assert_eq!(outcome.verdict().unwrap(), verdict, "{reason}");
+    }
+}
+
+#[test]
+fn an_edit_that_was_pending_counts_at_any_age() {
+    let (refusal, pushed) = (&refused("Autoscaled"), &committed("abc"));
+    let edits = [(900, ".a", refusal, true), (5, ".b", pushed, true)];
+    let outcome = own_outcome("True Committed", &edits);
+    assert_eq!(outcome.verdict().unwrap(), Refused);
+    assert!(outcome.report().concat().contains("because of Autoscaled"));
+}
+
+#[test]
+fn without_the_changes_a_plain_save_goes_by_the_target() {
+    for (in_sync, verdict) in [
+        ("False ChangesNotWritten", Refused),
+        ("True Succeeded", Fine),
+    ] {
+        let outcome = Outcome {
+            changes: None,
+            earlier: Some(Earlier::default()),
+            ..outcome("True Committed", in_sync, &[])
+        };
+        assert_eq!(outcome.verdict().unwrap(), verdict, "{in_sync}");
     }
 }
 

@@ -29,14 +29,16 @@ enum Batch<'a> {
     OpenWindow,
 }
 
-/// Returns them oldest first. `changes` are those of one object, in that order.
+/// Returns them oldest first. `changes` are those of one object, in that order, and `others` those of the other objects
+/// in its namespace.
 pub(super) fn choose<'c>(
     changes: &'c [GitChange],
+    others: &[GitChange],
     choice: Choice<'_>,
     action: Action,
 ) -> Vec<&'c GitChange> {
     match choice {
-        Choice::FixOf(user) => last_fix(&own_up_to_last(changes, user, action)),
+        Choice::FixOf(user) => last_fix(&own_up_to_last(changes, user, action), others),
         Choice::LastOf(user) => Vec::from_iter(own_up_to_last(changes, user, action).pop()),
         Choice::InCommit(start) => changes.iter().filter(|it| is_in(it, start)).collect(),
     }
@@ -51,7 +53,7 @@ pub(super) fn omissions(
     others: &[GitChange],
 ) -> Vec<String> {
     let is_together = |other: &&GitChange| match choice {
-        Choice::FixOf(_) => chosen.iter().any(|edit| are_together(edit, other)),
+        Choice::FixOf(_) => chosen.iter().any(|edit| are_together(edit, other, others)),
         Choice::LastOf(_) => false,
         Choice::InCommit(start) => is_in(other, start),
     };
@@ -106,7 +108,7 @@ fn own_up_to_last<'c>(changes: &'c [GitChange], user: &str, action: Action) -> V
 }
 
 /// Returns the last of one author's edits, and the earlier ones that belong to it.
-fn last_fix<'c>(edits: &[&'c GitChange]) -> Vec<&'c GitChange> {
+fn last_fix<'c>(edits: &[&'c GitChange], others: &[GitChange]) -> Vec<&'c GitChange> {
     let (mut fix, mut batch) = (Vec::<&GitChange>::new(), None);
     for (position, &edit) in edits.iter().enumerate().rev() {
         let own_batch = Batch::of(edit);
@@ -114,9 +116,10 @@ fn last_fix<'c>(edits: &[&'c GitChange]) -> Vec<&'c GitChange> {
         let is_within_batch =
             batch.is_some() && edits[..=position].iter().any(|it| Batch::of(it) == batch);
         // Otherwise an `undo` would belong to the edit that it has taken back.
-        let is_next_to_fix = fix
-            .last()
-            .is_none_or(|next| are_neighbours(edit, next) && !edit.status.is(EditResult::Undone));
+        let is_next_to_fix = fix.last().is_none_or(|next| {
+            are_neighbours(edit, next, batch.or(own_batch), others)
+                && !edit.status.is(EditResult::Undone)
+        });
 
         if !is_within_batch && (is_of_another || !is_next_to_fix) {
             break;
@@ -147,16 +150,37 @@ fn is_in(edit: &GitChange, start_of_commit: &str) -> bool {
     commit.is_some_and(|it| it.starts_with(start_of_commit))
 }
 
-fn are_together(one: &GitChange, other: &GitChange) -> bool {
+fn are_together(one: &GitChange, other: &GitChange, others: &[GitChange]) -> bool {
     let batches = Batch::of(one).zip(Batch::of(other));
+    let batch = Batch::of(one).or(Batch::of(other));
     one.spec.author == other.spec.author
-        && batches.map_or_else(|| are_neighbours(one, other), |(one, other)| one == other)
+        && batches.map_or_else(
+            || are_neighbours(one, other, batch, others),
+            |(one, other)| one == other,
+        )
 }
 
-/// Returns whether the usual commit window would have had both. A pause ends that.
-fn are_neighbours(one: &GitChange, other: &GitChange) -> bool {
-    (received(one) - received(other)).abs() <= WINDOW_SECONDS
-        && one.status.was_paused() == other.status.was_paused()
+/// Returns whether the usual commit window would have had both. A pause ends that. The author's edits of other objects
+/// keep the window open, unless they are known to be of another batch.
+fn are_neighbours(
+    one: &GitChange,
+    other: &GitChange,
+    batch: Option<Batch<'_>>,
+    others: &[GitChange],
+) -> bool {
+    let span = received(one).min(received(other))..=received(one).max(received(other));
+    let links = others.iter().filter(|it| {
+        span.contains(&received(it))
+            && it.spec.author == one.spec.author
+            && it.status.was_paused() == one.status.was_paused()
+            && Batch::of(it)
+                .zip(batch)
+                .is_none_or(|(own, wanted)| own == wanted)
+    });
+    let mut times = Vec::from_iter(links.chain([one, other]).map(received));
+    times.sort_unstable();
+    one.status.was_paused() == other.status.was_paused()
+        && times.is_sorted_by(|earlier, later| later - earlier <= WINDOW_SECONDS)
 }
 
 impl<'a> Batch<'a> {
@@ -181,7 +205,7 @@ mod tests {
     /// Ann's edits at these seconds. Returns the seconds of the chosen ones.
     fn chosen(edits: &[(i64, &Value)], choice: Choice<'_>) -> Vec<i64> {
         let changes = Vec::from_iter(edits.iter().map(|(at, status)| edit(*at, &[".a"], status)));
-        let chosen = choose(&changes, choice, Action::Undo);
+        let chosen = choose(&changes, &[], choice, Action::Undo);
         chosen.into_iter().map(received).collect()
     }
 
@@ -243,5 +267,25 @@ mod tests {
                 "Your earlier edit of replicas (committed as aaaa) is not a part of this fix."
             ]
         );
+    }
+
+    #[test]
+    fn her_edit_of_another_object_keeps_the_window_open() {
+        let changes = [
+            edit(0, &[".memory"], &committed("aaaa")),
+            edit(20, &[".replicas"], &refused("Autoscaled")),
+        ];
+        for (second, author, commit, count) in [
+            (10, "ann", "aaaa", 2),
+            (2, "ann", "aaaa", 1),
+            (10, "bob", "aaaa", 1),
+            (10, "ann", "bbbb", 1),
+        ] {
+            let mut other = edit(second, &[".a"], &committed(commit));
+            other.spec.object.as_mut().unwrap().name = "api".to_owned();
+            other.spec.author = Some(author.to_owned());
+            let fix = choose(&changes, &[other], ANNS_FIX, Action::Repeat);
+            assert_eq!(fix.len(), count, "{second} {author} {commit}");
+        }
     }
 }

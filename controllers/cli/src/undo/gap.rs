@@ -56,7 +56,11 @@ impl Gap {
             true => "its values are not recorded",
             false => "some of its values are not recorded",
         };
-        let has_reason = |code: RefusalCode| status.reason.as_deref() == Some(code.as_str());
+        let has_reason = |code: RefusalCode| {
+            let of_fields = status.fields.iter().map(|it| &it.reason);
+            let mut reasons = of_fields.chain([&status.reason]);
+            reasons.any(|reason| reason.as_deref() == Some(code.as_str()))
+        };
         let cause = if is_secret {
             "the values of a Secret are never kept"
         } else if status.content_hidden == Some(true) {
@@ -106,7 +110,7 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::test_changes::{committed, edit, pending, refused, with};
+    use crate::test_changes::{committed, edit, partly, pending, refused, with};
 
     fn with_masked_old_value(status: &Value, cause: Option<&str>) -> GitChange {
         let mut change = edit(0, &[".url"], status);
@@ -148,5 +152,15 @@ mod tests {
             let gap = Gap::of(&edit(0, &[], &status), Action::Repeat).unwrap();
             assert!(gap.message.contains(words), "{}", gap.message);
         }
+    }
+
+    #[test]
+    fn the_reason_of_any_field_explains_missing_values() {
+        let status = partly(&[
+            (".replicas", refused("Autoscaled")),
+            (".password", refused("PasswordWithheld")),
+        ]);
+        let gap = Gap::of(&edit(0, &[], &status), Action::Repeat).unwrap();
+        assert!(gap.message.contains("like a credential"), "{}", gap.message);
     }
 }

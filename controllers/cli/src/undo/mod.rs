@@ -155,7 +155,7 @@ fn run(
         Ok(history) => history,
         Err(reason) => return Ok(stop(&reason)),
     };
-    let edits = fix::choose(&of_object, choice, action);
+    let edits = fix::choose(&of_object, &of_others, choice, action);
     for line in fix::omissions(&edits, choice, &of_object, &of_others) {
         complain(&line.replace(char::is_control, " "));
     }
@@ -211,7 +211,13 @@ impl Object<'_> {
         std::thread::sleep(POLL_INTERVAL * 2);
         loop {
             let history = self.history()?;
-            match Obstacle::of(&history.of_object, choice, action, &names) {
+            match Obstacle::of(
+                &history.of_object,
+                &history.of_others,
+                choice,
+                action,
+                &names,
+            ) {
                 None => return Ok(Ok(history)),
                 Some(obstacle) if obstacle.awaits_plan && started.elapsed() < PLAN_TIMEOUT => {}
                 Some(obstacle) => return Ok(Err(obstacle.message)),

@@ -21,14 +21,15 @@ pub(super) struct Obstacle {
 }
 
 impl Obstacle {
-    /// `changes` are those of one object, oldest first.
+    /// `changes` are those of one object, oldest first, and `others` those of the other objects in its namespace.
     pub(super) fn of(
         changes: &[GitChange],
+        others: &[GitChange],
         choice: Choice<'_>,
         action: Action,
         names: &Names<'_>,
     ) -> Option<Self> {
-        let chosen = choose(changes, choice, action);
+        let chosen = choose(changes, others, choice, action);
         if chosen.is_empty() {
             return Some(Self::lasting(no_edit(choice, names)));
         }
@@ -38,7 +39,7 @@ impl Obstacle {
         };
 
         let is_usable = |choice: Choice<'_>| {
-            Self::among(&choose(changes, choice, action), action, names).is_none()
+            Self::among(&choose(changes, others, choice, action), action, names).is_none()
         };
         let commit = chosen.iter().find_map(|it| it.status.commit.as_deref());
         if let Some(commit) = commit.filter(|it| is_usable(Choice::InCommit(it))) {
@@ -126,7 +127,7 @@ mod tests {
         ];
         changes[1].spec.values[0].old_masked = Some(true);
         let said = |changes: &[GitChange], action| {
-            Obstacle::of(changes, Choice::FixOf("ann"), action, &names).map(|it| it.message)
+            Obstacle::of(changes, &[], Choice::FixOf("ann"), action, &names).map(|it| it.message)
         };
 
         assert_eq!(said(&changes, Action::Repeat), None);

@@ -57,9 +57,12 @@ impl Layers {
         !self.stored.is_empty()
     }
 
-    /// Returns `None` if these texts are stored.
+    /// Returns `None` if these texts are stored, and no old layer has others.
     pub(crate) fn plan(&self, texts: Texts, now: Millis) -> Option<Save> {
-        if self.stored.last().is_some_and(|top| *top.texts == texts) {
+        let is_current = |layer: &StoredLayer| *layer.texts == texts;
+        if self.stored.last().is_some_and(is_current)
+            && (!self.has_old_base(now) || self.stored.iter().all(is_current))
+        {
             return None;
         }
         let (first, mut layer) = self.highest_that_fits(&texts, now).unwrap_or_else(|| {
@@ -90,9 +93,13 @@ impl Layers {
         Some(Save { writes, after })
     }
 
+    fn has_old_base(&self, now: Millis) -> bool {
+        self.base_written_at + MAX_BASE_AGE <= now
+    }
+
     /// Returns the position and the content of the highest layer above the base that can take the changes.
     fn highest_that_fits(&self, texts: &Texts, now: Millis) -> Option<(usize, Layer)> {
-        if self.base_written_at + MAX_BASE_AGE <= now {
+        if self.has_old_base(now) {
             return None;
         }
         (1..self.stored.len()).rev().find_map(|position| {

@@ -119,6 +119,20 @@ fn a_removed_text_leaves_the_base_within_a_day() {
 }
 
 #[test]
+fn a_removed_text_leaves_the_base_without_another_change() {
+    let mut store = Store::default();
+    store.save(&records(0..2));
+    store.save(&records(1..2));
+
+    store.now += MAX_BASE_AGE;
+    assert_eq!(store.save(&records(1..2)).len(), COUNT);
+    assert!(read(&[store.secrets[0].clone(), None, None]) == records(1..2));
+
+    store.now += MAX_BASE_AGE;
+    assert!(store.save(&records(1..2)).is_empty());
+}
+
+#[test]
 fn damage_is_reported_and_the_layers_below_it_are_read() {
     let mut store = Store::default();
     store.save(&records(0..1));
