@@ -158,6 +158,8 @@ impl Resource for GitChanges {
 
 /// Returns the view of an entry, and its copy if it has one. `is_lost` says that its target lists it as a lost edit.
 pub(crate) fn project(planner: &dyn PlanSource, entry: &Entry, is_lost: bool) -> Vec<Object> {
+    let lost = is_lost.then(|| entry.as_lost());
+    let entry = lost.as_ref().unwrap_or(entry);
     let target = &entry.id.target;
     let (operation, id, collection) = match &entry.id.subject {
         ChangeSubject::Object(id, Operation::Create) => ("Create", Some(id), None),
@@ -250,7 +252,7 @@ fn status(entry: &Entry, content: Content, is_copy: bool, is_lost: bool) -> Stat
         state: sum.state,
         result: is_edit.then_some(sum.result),
         fields: match is_edit && is_shown {
-            true => entry.fields.iter().map(of_field).collect(),
+            true => entry.fields_with_results().map(of_field).collect(),
             false => Vec::new(),
         },
         commit: sum.commit,

@@ -170,9 +170,11 @@ impl<'a> Planner<'a> {
             doubts::report(&self.doubts, trial, &mut outcome);
         }
         for report in reports.into_iter().chain(carried.into_values()) {
-            outcome.differences.of_fields.push(report.clone());
+            let differences = &mut outcome.differences;
             let object = report.object.clone();
-            (outcome.differences.omitted).extend(object.map(|id| (id, report)));
+            let displaced = object.and_then(|id| differences.omitted.insert(id, report.clone()));
+            differences.of_fields.push(report);
+            differences.of_fields.extend(displaced);
         }
         outcome.differences.overwritten = overwritten;
         // Changes without a cluster are replays, whose questions an earlier plan has asked.

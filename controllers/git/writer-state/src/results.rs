@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use manifests::text_check::mask_unchecked;
 use model::{Change, Delivery, FieldName, FieldPath, Refusal, RefusedField, RepoPath, ResourceId};
 use serde::{Deserialize, Serialize};
 use status_store::Cause;
 
 use crate::cycle::{DraftPlan, Replay};
+use crate::state::Draft;
 
 /// What a plan says about single fields, beyond the one refusal that each object shows.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -91,6 +93,35 @@ impl DraftPlan {
             (id.clone(), result)
         };
         WindowResults(entries.iter().map(result).collect())
+    }
+}
+
+impl WindowResults {
+    /// Returns them for the journal, which has them in plain text. The text check has not seen every name: an edit that
+    /// yields whole never reaches it.
+    #[must_use]
+    pub fn with_masked_names(&self, window: &Draft) -> Self {
+        let mut masked = self.clone();
+        for entry in window.entries() {
+            let is_risky = window.target.may_name_secrets() || entry.change.served().sensitive;
+            let Some(result) = masked.0.get_mut(entry.object_id()).filter(|_| is_risky) else {
+                continue;
+            };
+            let is_plain_write =
+                result.is_written && result.refusal_of(&FieldPath::default()).is_none();
+            let refusals = [
+                &mut result.refused,
+                &mut result.omitted,
+                &mut result.of_fields,
+            ];
+            let refused = refusals.into_iter().flatten().flat_map(|it| &mut it.fields);
+            let checked = result.checked.iter_mut().filter(|_| !is_plain_write);
+            let names = (refused.map(|field| &mut field.name))
+                .chain(checked.map(|field| &mut field.name))
+                .chain(&mut result.excluded);
+            names.for_each(|name| name.mask(mask_unchecked));
+        }
+        masked
     }
 }
 

@@ -12,12 +12,14 @@ const MASK: &str = "***";
 /// A field as reports, the status and the stored records name it. The default is the whole object.
 ///
 /// A mask has one `*` for each byte of the secret, so the name still tells its field from most others.
-#[derive(Clone, Default, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct FieldName {
     text: String,
     /// With the masks. If a mask covers a separator, the path ends before it, and so stands for more fields.
     path: FieldPath,
+    /// Whether that is the path of the field itself.
+    is_exact: bool,
 }
 
 impl FieldName {
@@ -32,7 +34,7 @@ impl FieldName {
 
     /// Returns the path, unless a part of it is masked.
     pub fn path(&self) -> Option<&FieldPath> {
-        (!self.text.contains(MASK) && self.path.to_string() == self.text).then_some(&self.path)
+        self.is_exact.then_some(&self.path)
     }
 
     /// Lets a check of texts mask its secrets.
@@ -50,32 +52,19 @@ impl FieldName {
         pairs.all(|(own, other)| own.may_be(other))
     }
 
-    /// Returns whether it is that field or a part of it.
-    pub fn is_within(&self, field: &FieldPath) -> bool {
-        field.0.len() <= self.path.0.len() && self.overlaps(field)
-    }
-
     /// Returns whether it is that field.
     pub fn names(&self, field: &FieldPath) -> bool {
         field.0.len() == self.path.0.len() && self.overlaps(field)
-    }
-
-    /// Returns the part of a field's path that this may name.
-    pub fn resolved_in(&self, field: &FieldPath) -> Option<FieldPath> {
-        let steps = field.0.get(..self.path.0.len())?;
-        self.overlaps(field).then(|| FieldPath(steps.to_vec()))
     }
 
     /// Like [`overlaps`](Self::overlaps), if it may tell the items of a list apart by their names. A plan does that,
     /// where managed fields have the number of a port.
     pub fn may_name(&self, field: &FieldPath) -> bool {
         let is_by_name = |key: &ItemKey| key.names().all(|name| name == "name");
-        let mut pairs = self.path.0.iter().zip(&field.0);
-        match pairs.find(|(own, other)| !own.may_be(other)) {
-            None => true,
-            Some((Step::Item(own), Step::Item(other))) => is_by_name(own) && !is_by_name(other),
-            Some(_) => false,
-        }
+        self.path.0.iter().zip(&field.0).all(|pair| match pair {
+            (Step::Item(own), Step::Item(other)) if is_by_name(own) && !is_by_name(other) => true,
+            (own, other) => own.may_be(other),
+        })
     }
 }
 
@@ -106,19 +95,31 @@ fn may_be(masked: &str, text: &str) -> bool {
     masked == text || (masked.contains(MASK) && matches_mask())
 }
 
+impl Default for FieldName {
+    fn default() -> Self {
+        (&FieldPath::default()).into()
+    }
+}
+
 impl From<&FieldPath> for FieldName {
     fn from(path: &FieldPath) -> Self {
         Self {
             text: path.to_string(),
             path: path.clone(),
+            is_exact: true,
         }
     }
 }
 
 impl From<String> for FieldName {
     fn from(text: String) -> Self {
-        let (path, _unread) = FieldPath::parse_start(&text);
-        Self { text, path }
+        let (path, unread) = FieldPath::parse_start(&text);
+        let is_exact = unread.is_empty() && !text.contains(MASK);
+        Self {
+            text,
+            path,
+            is_exact,
+        }
     }
 }
 
@@ -233,6 +234,7 @@ mod tests {
     fn a_port_may_be_named_by_its_name() {
         let name = FieldName::from(r#".ports[name="http"].targetPort"#);
         assert!(name.may_name(&path(r#".ports[port=80,protocol="TCP"].targetPort"#)));
+        assert!(!name.may_name(&path(r#".ports[port=80,protocol="TCP"].nodePort"#)));
         assert!(!name.may_name(&path(r#".ports[name="grpc"].targetPort"#)));
     }
 }

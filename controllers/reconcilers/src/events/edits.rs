@@ -170,7 +170,7 @@ fn progress_events(entry: &Entry) -> Vec<Message> {
 /// Returns a text for each reason. It names its first field if the edit has others.
 fn causes(entry: &Entry) -> Vec<String> {
     let waits = entry.is_pending();
-    let told = entry.fields.iter().map(|field| {
+    let told = entry.fields_with_results().map(|field| {
         let cause = field.git.cause();
         cause.map(|cause| cause.of_edit(entry.applier.as_ref(), waits))
     });
@@ -182,7 +182,7 @@ fn causes(entry: &Entry) -> Vec<String> {
     };
 
     let mut texts = Vec::new();
-    for (position, (field, cause)) in entry.fields.iter().zip(&told).enumerate() {
+    for (position, (field, cause)) in entry.fields_with_results().zip(&told).enumerate() {
         let is_first = !told[..position].contains(cause);
         let Some(Cause {
             message, remedy, ..
@@ -190,13 +190,16 @@ fn causes(entry: &Entry) -> Vec<String> {
         else {
             continue;
         };
-        texts.push(match told.iter().all(|other| other == cause) {
-            true => format!("{what}: {message}; {remedy}"),
-            false => {
-                let name = field.name.as_str().trim_start_matches('.');
-                format!("{what}: {name}: {message}; {remedy}")
-            }
-        });
+        // Whoever reads the Events may not be allowed to read the keys of a Secret.
+        texts.push(
+            match entry.served.sensitive || told.iter().all(|other| other == cause) {
+                true => format!("{what}: {message}; {remedy}"),
+                false => {
+                    let name = field.name.as_str().trim_start_matches('.');
+                    format!("{what}: {name}: {message}; {remedy}")
+                }
+            },
+        );
     }
     texts.truncate(MAX_REASONS);
     texts

@@ -131,6 +131,8 @@ impl ChangeRecorder {
         self.log.rows.send_if_modified(|rows| {
             let was_restored = self.restores.replace(rows.restores) != Some(rows.restores);
             ledger.adopt(&rows.entries, was_restored);
+            rows.released
+                .retain(|id, rollout| !ledger.note_release(id, *rollout));
             updates = ledger.take_updates();
             for update in &updates {
                 rows.publish(self.writer, update);

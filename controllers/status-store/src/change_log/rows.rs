@@ -40,6 +40,8 @@ pub(super) struct Rows {
     writers: BTreeMap<EditId, u64>,
     /// Until when each edit is kept live. The keeper may know that before the edit has its row.
     kept: BTreeMap<EditId, Millis>,
+    /// The runs of HelmReleases that no ledger has taken yet.
+    pub(super) released: BTreeMap<EditId, Rollout>,
     /// How often stored records were added.
     pub(super) restores: u64,
     pub(super) subscriber: Option<mpsc::UnboundedSender<News>>,
@@ -53,6 +55,7 @@ impl Default for Rows {
             existing: BTreeSet::new(),
             writers: BTreeMap::new(),
             kept: BTreeMap::new(),
+            released: BTreeMap::new(),
             restores: 0,
             subscriber: None,
             edit_subscriber: None,
@@ -131,6 +134,8 @@ impl Rows {
     }
 
     fn note_release(&mut self, mut entry: Entry, rollout: Rollout) {
+        self.released.retain(|id, _| self.entries.get(id).is_some());
+        self.released.insert(entry.id.clone(), rollout);
         let is_first = entry.commit().is_some_and(|it| it.rollout.is_none());
         for commit in entry.commits_mut() {
             commit.rollout = Some(rollout);

@@ -199,6 +199,22 @@ impl Entry {
         Some(entry)
     }
 
+    /// Returns it as a comparison has found it: lost. That tells more than a field whose value is not known.
+    #[must_use]
+    pub fn as_lost(&self) -> Self {
+        let mut lost = self.clone();
+        for (field, known) in lost.fields.iter_mut().zip(&self.fields) {
+            let is_watched = known
+                .git
+                .cause()
+                .is_some_and(|it| !it.is(RefusalCode::NotWatched));
+            if is_watched && known.live == Live::Edited && !known.can_be_followed(self) {
+                field.live = Live::Reverted;
+            }
+        }
+        lost
+    }
+
     /// Returns the names of its first fields; none for the whole object.
     pub fn names(&self) -> Vec<String> {
         let own = self.fields.iter().map(|field| &field.name);
@@ -246,7 +262,9 @@ impl Entry {
     pub(super) fn is_outstanding(&self) -> bool {
         self.fields.iter().any(|field| match &field.git {
             InGit::Pending(_) => true,
-            InGit::Refused(_) => field.git.is_refused() && field.live == Live::Edited,
+            InGit::Refused(_) => {
+                field.git.is_refused() && field.live == Live::Edited && field.can_be_followed(self)
+            }
             git => git.commit().and_then(Commit::proposal_state) == Some(ProposalState::Proposed),
         })
     }
@@ -333,6 +351,12 @@ impl Entry {
 }
 
 impl FieldEdit {
+    /// Returns whether the state of its object shows that it has lost its value.
+    fn can_be_followed(&self, entry: &Entry) -> bool {
+        let is_of_existence = entry.id.operation() != Some(Operation::Update);
+        self.tracking != Tracking::Ignored && (is_of_existence || self.new != super::Held::UNKNOWN)
+    }
+
     fn shows_less_than(&self, other: &Self) -> bool {
         let pairs = [(&self.old, &other.old), (&self.new, &other.new)];
         let lacks_value =

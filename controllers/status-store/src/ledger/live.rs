@@ -163,10 +163,14 @@ impl Later<'_> {
         let mut undeployed = earlier
             .filter(|other| other.is_same_as(field))
             .take_while(|other| !other.git.is_deployed() && other.git != InGit::Unchanged);
+        let has_old = has(&field.old);
+        let has_third = has_new != Some(true) && has_old != Some(true);
+        let is_news = field.live == Live::Edited && !field.git.is_deployed();
         Some(Evidence {
             has_new,
-            has_old: has(&field.old),
-            has_earlier: !field.git.is_deployed()
+            has_old,
+            has_earlier: has_third
+                && (is_news || field.live == Live::Reverted)
                 && undeployed.any(|other| has(&other.old) == Some(true)),
             is_by_person: self.write.is_by_person,
         })

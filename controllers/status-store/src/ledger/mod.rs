@@ -206,6 +206,19 @@ impl Ledger {
         self.has_new_commits = false;
     }
 
+    /// Takes the run of a HelmRelease with the commit of an edit. Returns whether it has that edit.
+    pub(crate) fn note_release(&mut self, id: &EditId, rollout: Rollout) -> bool {
+        let Some(mut entry) = self.entries.get(id).map(|entry| Entry::clone(entry)) else {
+            return false;
+        };
+        for commit in entry.commits_mut() {
+            commit.rollout = Some(rollout);
+        }
+        // The change log has published that already.
+        self.entries.insert(Arc::new(entry));
+        true
+    }
+
     /// Applies an event of the branch's pull request to its commits.
     pub(crate) fn follow(&mut self, event: &ProposalEvent) {
         let Some(branch) = self.proposed_on.clone() else {
@@ -313,7 +326,7 @@ impl FieldEdit {
     fn was_just_reverted(&self, before: &Self) -> bool {
         let is_taken_out = match self.live {
             Live::Reverted => true,
-            Live::Overwritten => !self.git.is_deployed(),
+            Live::Overwritten => !self.git.is_deployed() && self.git != InGit::Unchanged,
             Live::Edited | Live::Undone | Live::Replaced => false,
         };
         before.live == Live::Edited && is_taken_out && !self.git.is_refused()

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use model::CommitId;
+use model::sanitize::CHANGE_CAUSE_ANNOTATION;
+use model::{CommitId, FieldPath};
 
 use super::{Commit, Entry, FieldEdit, InGit, Live, ProposalState, Rollout, Tracking};
 use crate::Cause;
@@ -52,6 +53,18 @@ pub struct Whereabouts {
 }
 
 impl Entry {
+    /// Returns its fields without the annotation that only goes into the commit's message, unless that is all.
+    pub fn fields_with_results(&self) -> impl Iterator<Item = &FieldEdit> {
+        let is_message = |field: &FieldEdit| {
+            let key = field.name.path().and_then(FieldPath::key);
+            field.tracking == Tracking::Ignored && key == Some(CHANGE_CAUSE_ANNOTATION)
+        };
+        let is_alone = self.fields.len() == 1;
+        self.fields
+            .iter()
+            .filter(move |field| is_alone || !is_message(field))
+    }
+
     pub fn whereabouts_of(&self, field: &FieldEdit) -> Whereabouts {
         Whereabouts {
             git: field.git.clone(),

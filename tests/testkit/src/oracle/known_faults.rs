@@ -7,13 +7,15 @@ use super::record::Record;
 pub enum KnownFault {
     PipelineUndoesDeletion,
     UpgradeRefusesEdit,
+    ChartNoteNamesAgreeingField,
     ChartIsComparedOnlyOnceApplied,
 }
 
 impl KnownFault {
-    pub const ALL: [Self; 3] = [
+    pub const ALL: [Self; 4] = [
         Self::PipelineUndoesDeletion,
         Self::UpgradeRefusesEdit,
+        Self::ChartNoteNamesAgreeingField,
         Self::ChartIsComparedOnlyOnceApplied,
     ];
 }

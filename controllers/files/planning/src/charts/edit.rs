@@ -80,9 +80,11 @@ impl Reducer<'_, '_> {
 
         if failure.is_transient {
             fields.clear();
+            texts.clear();
         }
         failure.message.insert_str(0, "the edit may repeat a secret, because the deployed values of its release are not known: ");
-        work.refusals.push(failed(edit.id(), &failure));
+        work.refusals
+            .push(failed(edit.id(), &failure).of_fields(&texts));
     }
 }
 
@@ -98,12 +100,8 @@ fn refuse_rewritten(edit: &Edit, fields: &mut Vec<FieldPath>, work: &mut Work<'_
         .parent()
         .map_or("it".to_owned(), |_| field.to_string());
     let message = format!("{rewriter} may change {what} after Helm has rendered it");
-    work.refusals.push(refusal(
-        RefusalCode::SuppliedByApplier,
-        edit.id(),
-        &message,
-        BY_HAND,
-    ));
+    let refusal = refusal(RefusalCode::SuppliedByApplier, edit.id(), &message, BY_HAND);
+    let edited = fields.clone();
 
     // The rest of the edit may be the new form of what it removes.
     let rewritten =
@@ -111,4 +109,6 @@ fn refuse_rewritten(edit: &Edit, fields: &mut Vec<FieldPath>, work: &mut Work<'_
     if rewritten.iter().any(|field| field.get(&live).is_none()) {
         fields.retain(|field| has_no_text(edit, field));
     }
+    let refused = edited.iter().filter(|field| !fields.contains(field));
+    work.refusals.push(refusal.of_fields(refused));
 }

@@ -341,7 +341,8 @@ impl<'a, 'p> Reducer<'a, 'p> {
                         object.id(),
                         &message,
                         "upgrade the release, or remove the field in its values",
-                    ),
+                    )
+                    .of_fields([&field]),
                 );
             }
         }
@@ -584,9 +585,7 @@ impl<'a, 'p> Reducer<'a, 'p> {
     }
 
     fn omit(&mut self, object: &DesiredObject, refusal: Refusal) {
-        if !refusal.fields.is_empty() {
-            self.differences.of_fields.push(refusal.clone());
-        }
+        self.differences.of_fields.push(refusal.clone());
         self.differences
             .omitted
             .insert(object.id().clone(), refusal);

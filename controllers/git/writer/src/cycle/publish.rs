@@ -211,7 +211,10 @@ impl Cycle<'_> {
                     target: draft.target_key().clone(),
                     numbers: draft.numbers.clone(),
                     commit: None,
-                    results: verdict.results(draft.entries()).into(),
+                    results: verdict
+                        .results(draft.entries())
+                        .with_masked_names(draft)
+                        .into(),
                     overwritten: Vec::new(),
                 });
             }
@@ -247,11 +250,11 @@ impl Cycle<'_> {
             }
             one.unpushed = None;
         }
-        write.window.as_ref().map(|_| SentWindow {
+        write.window.as_ref().map(|window| SentWindow {
             target: write.target.key.clone(),
             numbers: write.numbers.clone(),
             commit: Some(write.commit.clone()),
-            results: std::sync::Arc::clone(&write.results),
+            results: write.results.with_masked_names(window).into(),
             overwritten,
         })
     }

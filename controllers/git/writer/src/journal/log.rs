@@ -8,6 +8,9 @@ use status_store::Reader;
 use super::entry::{self, Header, Record};
 use super::{DeliveryNumber, Entry, JournalKey, Owner, Recovered, RecoveredDelivery, Sent};
 
+/// How many attempts to push the same changes keep their results.
+const ATTEMPTS_WITH_RESULTS: usize = 3;
+
 /// A record as it is stored: its kind, then its body.
 pub type EncodedRecord = Arc<[u8]>;
 
@@ -218,10 +221,30 @@ impl State {
 
     fn insert_sent(&mut self, sent: &Sent) {
         if self.is_unsettled(sent) && !self.sent.values().any(|known| known == sent) {
-            self.last_sent += 1;
-            let id = RecordId::Sent(self.last_sent);
-            self.sent.insert(id, sent.clone());
-            self.insert(id, entry::sent(sent));
+            self.drop_results_before(sent);
+            self.add_sent(sent.clone());
+        }
+    }
+
+    fn add_sent(&mut self, sent: Sent) {
+        self.last_sent += 1;
+        let id = RecordId::Sent(self.last_sent);
+        self.insert(id, entry::sent(&sent));
+        self.sent.insert(id, sent);
+    }
+
+    /// While pushes fail, each attempt repeats the results of the whole backlog. Only the last ones may still land.
+    fn drop_results_before(&mut self, next: &Sent) {
+        let is_repeated = |sent: &Sent| {
+            !sent.windows.is_empty() && sent.numbers.iter().all(|it| next.numbers.contains(it))
+        };
+        let repeated = self.sent.iter().rev().filter(|(_, sent)| is_repeated(sent));
+        for id in Vec::from_iter(repeated.skip(ATTEMPTS_WITH_RESULTS - 1).map(|(id, _)| *id)) {
+            if let Some(mut sent) = self.sent.remove(&id) {
+                self.remove(id);
+                sent.windows.clear();
+                self.add_sent(sent);
+            }
         }
     }
 

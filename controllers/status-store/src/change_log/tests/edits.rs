@@ -128,6 +128,21 @@ fn a_rollback_of_a_deployed_edit_is_reported_once_and_for_good() {
 }
 
 #[test]
+fn a_release_that_replaces_the_deployed_output_of_a_chart_is_no_revert() {
+    let (log, mut writer) = direct();
+    writer.record(edit("shop", 10), &Pushed(commit(1)));
+    log.set_liveness(
+        &edit("shop", 10).id,
+        Some(Liveness::Released(Rollout::Done)),
+    );
+    writer.step(|_| ());
+
+    let updates = writer.write(11, "red", false);
+    assert!(updates.iter().all(|it| it.topics.is_empty()));
+    assert_eq!(results(&log), [Replaced]);
+}
+
+#[test]
 fn a_lost_edit_stays_lost_when_it_is_repeated() {
     let (log, mut writer) = direct();
     writer.record(edit("shop", 10), &refused("DocumentChanged"));

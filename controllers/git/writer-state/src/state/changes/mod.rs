@@ -281,7 +281,7 @@ impl Changes {
     pub(super) fn note_verdict(
         &mut self,
         draft: &Draft,
-        verdict: &DraftPlan,
+        (verdict, mut results): (&DraftPlan, WindowResults),
         additions: &Additions,
     ) {
         draft
@@ -292,7 +292,6 @@ impl Changes {
             return self.open_snapshot(draft, snapshot, verdict, additions);
         }
 
-        let mut results = verdict.results(draft.entries());
         for (id, result) in &mut results.0 {
             additions.amend(id, verdict, result);
         }

@@ -88,14 +88,16 @@ impl BranchState {
     ) {
         self.applies.note_verdict(draft, &verdict, &self.targets);
         let key = draft.target_key().clone();
+        let results = verdict.results(draft.entries());
         let additions = match self.targets.get_mut(&key) {
-            Some(target) => target.record_verdict(now, draft, &verdict),
+            Some(target) => target.record_verdict(now, draft, (&verdict, &results)),
             // The target has left, but the outcome of its last changes is still reported.
             None => Additions::unrecorded(&verdict),
         };
         self.applies.forget_marks(&key, &additions.undone);
         self.targets.revisit_new_objects(&verdict);
-        self.changes.note_verdict(draft, &verdict, &additions);
+        self.changes
+            .note_verdict(draft, (&verdict, results), &additions);
         let omitted = verdict
             .details
             .omitted

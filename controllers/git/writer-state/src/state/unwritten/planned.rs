@@ -9,7 +9,8 @@ use status_store::{Unwritten, UnwrittenKind};
 use super::undone::{is_not_from_git, is_unwritten_edit};
 use super::{entries, is_planned};
 use crate::cycle::DraftPlan;
-use crate::results::ObjectResult;
+use crate::results::{ObjectResult, WindowResults};
+use crate::state::applies::fields_of;
 use crate::state::{Draft, DraftKind, TargetState};
 
 /// What a draft has added to the record.
@@ -86,6 +87,7 @@ struct Planned<'a> {
     /// `None` in a snapshot.
     change: Option<&'a Delivery>,
     verdict: &'a DraftPlan,
+    results: &'a WindowResults,
 }
 
 impl Planned<'_> {
@@ -101,6 +103,25 @@ impl Planned<'_> {
             entry.fields = entries::first_fields(checked.iter().map(|it| it.name.to_string()));
         }
         entry
+    }
+
+    /// Returns the names of the first fields of a change that the plan refuses, and of all others.
+    fn unwritten_and_written(self, change: &Delivery) -> (Vec<String>, Vec<String>) {
+        let (mut unwritten, mut written) = (Vec::new(), Vec::new());
+        let Some(result) = self.results.0.get(self.id) else {
+            return (unwritten, written);
+        };
+        let names = match result.checked.is_empty() {
+            true => entries::field_names(&change.change),
+            false => Vec::from_iter(result.checked.iter().map(|it| it.name.to_string())),
+        };
+        for (name, path) in names.into_iter().zip(fields_of(&change.change)) {
+            match result.refusal_of(&path) {
+                Some(_) => unwritten.push(name),
+                None => written.push(name),
+            }
+        }
+        (entries::first_fields(unwritten.into_iter()), written)
     }
 
     /// Returns the entry that the planner's result calls for.
@@ -123,7 +144,7 @@ impl TargetState {
         &mut self,
         now: Now,
         draft: &Draft,
-        verdict: &DraftPlan,
+        (verdict, results): (&DraftPlan, &WindowResults),
     ) -> Additions {
         let mut additions = Additions::default();
         self.keep_writable(draft, verdict);
@@ -150,6 +171,7 @@ impl TargetState {
                 id,
                 change,
                 verdict,
+                results,
             };
             if self.is_compared() {
                 self.note_planned(planned, &mut additions);
@@ -178,27 +200,10 @@ impl TargetState {
         let is_news = match (planned.change, &mut note) {
             (Some(change), note) => {
                 // The plan may name other fields too, and an earlier edit of those has its own reason.
-                let result = planned
-                    .verdict
-                    .results(std::slice::from_ref(change))
-                    .0
-                    .remove(planned.id)
-                    .unwrap_or_default();
-                let paths = crate::state::applies::fields_of(&change.change);
-                let names = match result.checked.is_empty() {
-                    true => entries::field_names(&change.change),
-                    false => Vec::from_iter(result.checked.iter().map(|it| it.name.to_string())),
-                };
-                let (edited, written): (Vec<_>, Vec<_>) = (names.into_iter().zip(&paths))
-                    .partition(|(_, path)| result.refusal_of(path).is_some());
-                let edited = entries::first_fields(edited.into_iter().map(|it| it.0));
+                let (edited, written) = planned.unwritten_and_written(change);
                 // While this change waited for its chart, its note named all of its fields.
                 let waited = |note: &Unwritten| super::is_note(note) && note.refusal.waits;
-                self.end_noted_fields(
-                    planned.id,
-                    &Vec::from_iter(written.into_iter().map(|it| it.0)),
-                    waited,
-                );
+                self.end_noted_fields(planned.id, &written, waited);
                 if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
                     note.fields = edited;
                 }

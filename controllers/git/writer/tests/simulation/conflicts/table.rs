@@ -44,6 +44,8 @@ enum Report {
     /// Nothing, or that a commit which was never applied is overwritten.
     NoRefusal,
     Overwritten,
+    /// That the field was excluded while its edit waited. An edit that is first seen after that is no edit.
+    Excluded,
     /// `DocumentChanged` or `GitMayBeAhead`.
     Yielded,
     NotGits,
@@ -86,7 +88,7 @@ fn push(object: &'static str, text: &str) -> Step {
 
 #[rustfmt::skip]
 fn rows() -> Vec<Row> {
-    use Report::{NoRefusal, NotGits, NotGitsOrUnchanged, Nothing, Overwritten, Yielded};
+    use Report::{Excluded, NoRefusal, NotGits, NotGitsOrUnchanged, Nothing, Overwritten, Yielded};
 
     let row = |name, object, edited: &str, pushed: &[&str], fresh, late| Row {
         name, object, fresh, late,
@@ -106,7 +108,7 @@ fn rows() -> Vec<Row> {
     vec![
         row("another field", APP, "x=mine", &["z=theirs"], (Some("x=mine; z=theirs"), Nothing), None),
         row("another item", WEB, "env.A=mine", &["env.B=theirs"], (Some("env.A=mine; env.B=theirs"), Nothing), None),
-        Row { meanwhile: vec![Exclude], not_on: &[Way::SlowCycle], ..row("excluded", APP, "x=mine; y=mine", &[], (Some("x=mine"), Nothing), None) },
+        Row { meanwhile: vec![Exclude], not_on: &[Way::SlowCycle], ..row("excluded", APP, "x=mine; y=mine", &[], (Some("x=mine"), Excluded), None) },
         Row {
             setup: hiding(HIDDEN_ARGUMENT), not_on: &[Way::RefusedCommit],
             ..row("a list with a secret", WEB, &format!("args=--level=mine --mode=one {}", HIDDEN_ARGUMENT.1), &[], (Some("image=web:one"), NotGits), None)
@@ -329,6 +331,10 @@ fn check_report(run: &Run, expected: Report, way: Way, earlier_reports: usize) -
         Report::Nothing => reasons.is_empty() && !has_event,
         Report::NoRefusal => reasons.is_empty(),
         Report::Overwritten => reasons.is_empty() && has_event,
+        Report::Excluded if matches!(way, Way::WatchHistory | Way::Snapshot) => {
+            reasons.is_empty() && !has_event
+        }
+        Report::Excluded => is_refused(&["Excluded"]) && !has_event,
         // An object that outlives its document is also a leftover, and one with a reverted value is only outdated.
         Report::Yielded if way == Way::Snapshot => {
             let is_outdated = reasons.is_empty() && run.sim.target_view().uncompared.is_some();
