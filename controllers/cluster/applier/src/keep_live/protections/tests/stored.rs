@@ -18,6 +18,10 @@ fn with_new_deadlines(fixture: &str, now: Millis) -> Value {
     let until = now + object::RECOVERY_TIMEOUT;
     edits[3]["stage"]["Pending"]["until"] = until.into();
     edits[4]["stage"]["Reviewed"]["until"] = until.into();
+    // The ledger has the rows. The key is optional for every earlier release.
+    for edit in edits.as_array_mut().unwrap() {
+        edit.as_object_mut().unwrap().remove("listing");
+    }
     stored
 }
 
