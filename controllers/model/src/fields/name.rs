@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::{FieldPath, ItemKey, Step};
 
@@ -23,6 +24,19 @@ pub struct FieldName {
 }
 
 impl FieldName {
+    /// Names a field without a key that may be the substituted form of one in `document`, and so may be secret.
+    ///
+    /// It still tells the field from its neighbours. Once it has been stored, it stands for them too.
+    pub fn without_substituted_key(field: &FieldPath, document: &Value) -> Self {
+        let mut public = field.clone();
+        public.cut_substituted_key(document);
+        Self {
+            text: public.to_string(),
+            path: field.clone(),
+            is_exact: public == *field,
+        }
+    }
+
     pub fn as_str(&self) -> &str {
         &self.text
     }
@@ -228,6 +242,14 @@ mod tests {
         let name = FieldName::from(".spec.ports[port=********]");
         assert!(name.overlaps(&path(".spec.ports[port=12345678]")));
         assert!(!name.overlaps(&path(".spec.replicas")));
+    }
+
+    #[test]
+    fn a_substituted_key_is_not_shown_and_still_told_from_its_neighbours() {
+        let document = serde_json::json!({"data": {"k": "a", "${KEY}": "b"}});
+        let name = FieldName::without_substituted_key(&path(".data.hunter2"), &document);
+        assert_eq!((name.as_str(), name.path()), (".data", None));
+        assert!(name.names(&path(".data.hunter2")) && !name.overlaps(&path(".data.k")));
     }
 
     #[test]

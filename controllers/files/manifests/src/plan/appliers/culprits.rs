@@ -1,7 +1,7 @@
 //! Names what gives a supplied field its value, so that its editor knows where to change it.
 
 use kustomize::fidelity::first_variable;
-use model::{Culprit, Edit, FieldPath, RefusedField};
+use model::{Culprit, Edit, FieldName, FieldPath, RefusedField};
 use serde_json::Value;
 
 use crate::Policy;
@@ -15,7 +15,7 @@ pub(super) fn of_fields<'f>(
     policy: &Policy,
 ) -> Vec<RefusedField> {
     let describe = |field: &FieldPath| RefusedField {
-        name: field.into(),
+        name: FieldName::without_substituted_key(field, rendered),
         culprit: variable(field, rendered, edit, policy).or_else(|| label(field, rendered)),
     };
     let describe_part = |field: &FieldPath| field.parent().map(|_| describe(field));
