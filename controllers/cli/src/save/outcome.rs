@@ -53,9 +53,13 @@ impl Outcome {
             return Err(anyhow!("nothing was saved: {}", ready.message).into());
         }
         let counted = self.counted();
-        // A change without an author may be an autoscaler's, which must not fail every save.
+        // A change without an author may be an autoscaler's, which must not fail every save. An edit of an unwatched
+        // object never has one.
         let is_missing = |it: &Entry<'_>| {
-            it.is_missing() && (it.change.spec.author.is_some() || !self.has_saved())
+            let is_unwatched =
+                it.status().reason.as_deref() == Some(model::RefusalCode::NotWatched.as_str());
+            it.is_missing()
+                && (it.change.spec.author.is_some() || is_unwatched || !self.has_saved())
         };
         // Without the changes, only the target can tell of a refusal. The other reasons are about commits that the cluster lacks.
         let lag = self.in_sync().filter(|it| {

@@ -130,6 +130,17 @@ fn an_edit_that_was_just_refused_on_arrival_fails_the_save_unless_it_was_paused(
 }
 
 #[test]
+fn an_edit_of_an_unwatched_object_fails_the_save_although_it_has_no_author() {
+    for (reason, verdict) in [("NotWatched", Refused), ("UnknownEditor", Fine)] {
+        let (refusal, pushed) = (&refused(reason), &committed("abc"));
+        let edits = [(9, ".a", refusal, false), (5, ".b", pushed, true)];
+        let mut outcome = own_outcome("True Committed", &edits);
+        outcome.changes.as_mut().unwrap().items[0].spec.author = None;
+        assert_eq!(outcome.verdict().unwrap(), verdict, "{reason}");
+    }
+}
+
+#[test]
 fn an_edit_that_was_pending_counts_at_any_age() {
     let (refusal, pushed) = (&refused("Autoscaled"), &committed("abc"));
     let edits = [(900, ".a", refusal, true), (5, ".b", pushed, true)];
