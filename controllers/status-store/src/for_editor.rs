@@ -87,7 +87,9 @@ pub(crate) fn texts_of_culprit(culprit: &Culprit) -> (String, String) {
             };
             (
                 format!("Git has the variable ${{{name}}} there, which Flux substitutes"),
-                format!("change {name} {place}, or replace the variable in Git"),
+                format!(
+                    "have an administrator change {name} {place}, or replace the variable in Git"
+                ),
             )
         }
         Culprit::Label(key) => (
@@ -124,7 +126,7 @@ fn texts_of_issue(issue: IssueKind) -> Option<(&'static str, &'static str)> {
 #[rustfmt::skip]
 fn texts(reason: &str) -> (&'static str, &'static str) {
     match reason {
-        "PasswordWithheld" => ("it looks like a credential", "put it into a Secret, and refer to that; if it is none, commit it yourself"),
+        "PasswordWithheld" => ("it, or a value that is changed with it, looks like a credential", "put that into a Secret and refer to it, then set the others again; if it is none, commit it yourself"),
         "SubstitutedSecret" => ("it may contain a value that comes from a Secret", "refer to the Secret, or make the change in Git"),
         "SubstitutedValue" | "RenderDoesNotMatchLive" | "TokenInName" => ("Git has a variable or a reference in place of the value", "change the value where it is defined"),
         "NewSubstitutionToken" => ("the applier would substitute its ${…} token", "escape the token, and commit it yourself"),
@@ -177,7 +179,7 @@ mod tests {
             [told.message, told.remedy],
             [
                 "Git has the variable ${DOMAIN} there, which Flux substitutes",
-                "change DOMAIN in ConfigMap cluster-vars, or replace the variable in Git"
+                "have an administrator change DOMAIN in ConfigMap cluster-vars, or replace the variable in Git"
             ]
         );
     }

@@ -105,8 +105,8 @@ impl Planned<'_> {
         entry
     }
 
-    /// Returns the names of the first fields of a change that the plan refuses, and of all others.
-    fn unwritten_and_written(self, change: &Delivery) -> (Vec<String>, Vec<String>) {
+    /// Returns the names of the fields of a change that the plan refuses, each with its refusal, and of all others.
+    fn unwritten_and_written(self, change: &Delivery) -> (Vec<(String, Refusal)>, Vec<String>) {
         let (mut unwritten, mut written) = (Vec::new(), Vec::new());
         let Some(result) = self.results.0.get(self.id) else {
             return (unwritten, written);
@@ -117,11 +117,11 @@ impl Planned<'_> {
         };
         for (name, path) in names.into_iter().zip(fields_of(&change.change)) {
             match result.refusal_of(&path) {
-                Some(_) => unwritten.push(name),
+                Some(refusal) => unwritten.push((name, refusal.clone())),
                 None => written.push(name),
             }
         }
-        (entries::first_fields(unwritten.into_iter()), written)
+        (unwritten, written)
     }
 
     /// Returns the entry that the planner's result calls for.
@@ -137,6 +137,30 @@ impl Planned<'_> {
         };
         Some(self.entry(kind, refusal.clone()))
     }
+}
+
+/// Gives a note the refused fields that have its reason. Returns a note for each other field.
+fn split_by_reason(note: &mut Unwritten, refused: Vec<(String, Refusal)>) -> Vec<Unwritten> {
+    let has_its_reason = |(_, refusal): &(String, Refusal)| refusal.code == note.refusal.code;
+    // A note that waits is about the whole edit, and so is one that no field has for its reason.
+    let is_whole = note.refusal.waits || !refused.iter().any(has_its_reason);
+    let (own, others): (Vec<_>, Vec<_>) = refused
+        .into_iter()
+        .partition(|it| is_whole || it.1.waits || has_its_reason(it));
+
+    let names = entries::first_fields(own.into_iter().map(|(name, _)| name));
+    if !names.is_empty() {
+        note.fields = names;
+    }
+    let note_of = |(name, refusal): (String, Refusal)| Unwritten {
+        fields: vec![name],
+        refusal: Refusal {
+            fields: Vec::new(),
+            ..refusal
+        },
+        ..note.clone()
+    };
+    others.into_iter().map(note_of).collect()
 }
 
 impl TargetState {
@@ -204,16 +228,16 @@ impl TargetState {
                 // While this change waited for its chart, its note named all of its fields.
                 let waited = |note: &Unwritten| super::is_note(note) && note.refusal.waits;
                 self.end_noted_fields(planned.id, &written, waited);
-                if let Some(note) = note.as_mut().filter(|_| !edited.is_empty()) {
-                    note.fields = edited;
-                }
+                let others = note.as_mut().map(|note| split_by_reason(note, edited));
+                let others = others.unwrap_or_default();
                 if self.record.has(planned.id, is_unwritten_edit) {
                     additions.edited_before.insert(planned.id.clone());
                 }
                 let is_elsewhere = note.as_ref().is_some_and(super::is_applied_elsewhere);
-                let may_undo = note.as_ref().is_some_and(is_not_from_git);
+                let may_undo = note.iter().chain(&others).any(is_not_from_git);
                 let noted = self.unwritten_fields(planned.id);
                 let is_news = self.note_change(change, note.take());
+                others.into_iter().for_each(|note| self.add_note(note));
                 let is_undone = may_undo && self.end_undone(change, &noted);
                 if is_undone && is_elsewhere {
                     additions.undone.push(planned.id.clone());
