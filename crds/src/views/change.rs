@@ -62,7 +62,8 @@ pub struct FieldValues {
     /// How many of the maps and lists above an added field are new too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_parents: Option<usize>,
-    /// Why a value is masked: Credential, MayBeSecret, NotChecked (until the edit is planned), TooLarge or Unknown.
+    /// Why a value is masked: Credential, MayBeSecret, Intermediate (set again before its plan), NotChecked (until the edit is
+    /// planned), TooLarge or Unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub masked_because: Option<String>,
 }

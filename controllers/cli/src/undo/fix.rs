@@ -1,11 +1,12 @@
 //! Chooses the edits that `undo` or `repeat` is about. Pure.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crds::views::GitChange;
 use crds::views::change::{EditResult, FieldValues, State};
 
 use super::change::Action;
+use super::gap::INTERMEDIATE;
 use crate::field_names;
 use crate::pull::listed;
 use crate::result::{WINDOW_SECONDS, Whereabouts as _, received};
@@ -41,6 +42,35 @@ pub(super) fn choose<'c>(
         Choice::FixOf(user) => last_fix(&own_up_to_last(changes, user, action), others),
         Choice::LastOf(user) => Vec::from_iter(own_up_to_last(changes, user, action).pop()),
         Choice::InCommit(start) => changes.iter().filter(|it| is_in(it, start)).collect(),
+    }
+}
+
+/// Lets the chosen edits go straight to a field's last value. The ones in between are masked, and not needed.
+pub(super) fn skip_intermediate_values(
+    changes: &mut [GitChange],
+    others: &[GitChange],
+    choice: Choice<'_>,
+    action: Action,
+) {
+    let chosen = choose(changes, others, choice, action);
+    let names = Vec::from_iter(chosen.iter().map(|it| it.metadata.name.clone()));
+    let chosen = changes
+        .iter_mut()
+        .filter(|it| names.contains(&it.metadata.name));
+
+    let is_intermediate = |it: &FieldValues| it.masked_because.as_deref() == Some(INTERMEDIATE);
+    let mut later = BTreeMap::<String, &mut FieldValues>::new();
+    for values in chosen.rev().flat_map(|edit| &mut edit.spec.values) {
+        if let Some(next) = later.get_mut(&values.field)
+            && is_intermediate(values)
+            && is_intermediate(next)
+            && [values.new_masked, next.old_masked] == [Some(true); 2]
+            && next.new_masked != Some(true)
+        {
+            (values.new, values.new_masked) = (next.new.clone(), None);
+            (next.old, next.old_masked, next.old_position) = (next.new.clone(), None, None);
+        }
+        later.insert(values.field.clone(), values);
     }
 }
 
@@ -240,6 +270,33 @@ mod tests {
         ] {
             assert_eq!(chosen(&edits, ANNS_FIX), expected);
         }
+    }
+
+    #[test]
+    fn only_a_whole_fix_skips_the_masked_values_in_between() {
+        let skipped = |choice| {
+            let states = [
+                json!({"old": "1", "newMasked": true}),
+                json!({"oldMasked": true, "newMasked": true}),
+                json!({"oldMasked": true, "new": "4"}),
+            ];
+            let mut changes = Vec::from_iter(states.into_iter().zip(0..).map(|(state, at)| {
+                let values = with(
+                    state,
+                    &json!({"field": ".a", "maskedBecause": INTERMEDIATE}),
+                );
+                let mut change = edit(at, &[".a"], &committed("aaaa"));
+                change.spec.values = vec![serde_json::from_value(values).unwrap()];
+                change
+            }));
+            skip_intermediate_values(&mut changes, &[], choice, Action::Undo);
+
+            let text = |it: &Option<String>| it.clone().unwrap_or("*".to_owned());
+            let values = changes.iter().flat_map(|it| &it.spec.values);
+            Vec::from_iter(values.map(|it| text(&it.old) + &text(&it.new)))
+        };
+        assert_eq!(skipped(ANNS_FIX), ["14", "44", "44"]);
+        assert_eq!(skipped(Choice::LastOf("ann")), ["1*", "**", "*4"]);
     }
 
     #[test]

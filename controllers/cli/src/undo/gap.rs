@@ -7,6 +7,7 @@ use model::RefusalCode;
 use super::change::Action;
 use crate::result::Whereabouts as _;
 
+pub(super) const INTERMEDIATE: &str = "Intermediate";
 const NOT_CHECKED: &str = "NotChecked";
 
 /// Why the record of an update does not suffice.
@@ -36,6 +37,7 @@ impl Gap {
         let cause = match values.masked_because.as_deref() {
             Some("Credential") => "it looks like a credential",
             Some("MayBeSecret") => "an applier or a chart may have filled it in from a Secret",
+            Some(INTERMEDIATE) => "it was replaced before it could be checked for secrets",
             Some("TooLarge") => "it is too large",
             Some("Unknown") => "the operator has never seen it",
             Some(NOT_CHECKED) => return Self::unchecked(edit, &subject),

@@ -36,7 +36,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_ATTEMPTS: usize = 10;
 
 const CODES: &str = "A fix is your edits of the object in one commit, or in the open commit window. An edit without a
-commit belongs to the fix of your edit next to it, if they are at most 15 seconds apart.
+commit belongs to the fix of your edit next to it, unless you have edited nothing for 15 seconds.
 
 Exit codes:
   0  the object is changed, or needs no change
@@ -210,7 +210,9 @@ impl Object<'_> {
         // An edit needs a moment to be listed, and the one before it must not be taken for it.
         std::thread::sleep(POLL_INTERVAL * 2);
         loop {
-            let history = self.history()?;
+            let mut history = self.history()?;
+            let (own, others) = (&mut history.of_object, &history.of_others);
+            fix::skip_intermediate_values(own, others, choice, action);
             match Obstacle::of(
                 &history.of_object,
                 &history.of_others,

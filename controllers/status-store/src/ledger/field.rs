@@ -64,6 +64,8 @@ pub enum Mask {
     MayBeSecret,
     /// Only the plan of its edit can tell that it is no secret.
     NotChecked,
+    /// Its commit window has only passed through it, so no plan has checked it.
+    Intermediate,
     TooLarge,
     Unknown,
 }

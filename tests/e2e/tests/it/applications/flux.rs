@@ -411,11 +411,69 @@ fn what_is_not_written_stays_reported_across_applies() -> Result<()> {
     company.explain(result)
 }
 
+/// It does not look like a credential, which would be masked for that alone.
+const SECRET: &str = "kettle91orchard";
+
+/// Lets Flux fill it into `PUBLIC_URL`, and returns that value.
+fn substitute_a_secret(company: &Company) -> Result<String> {
+    company.run(&format!(
+        "kubectl create secret generic backend -n flux-system --from-literal=DSN={SECRET}"
+    ))?;
+    company.push(
+            r"sed -i '0,/substituteFrom:/s//&\n      - {kind: Secret, name: backend}/' clusters/staging/apps.yaml
+            sed -i 's|https://shop.${DOMAIN}|x-${DSN}|' apps/web/base/deployment.yaml",
+        )?;
+    company.run(FETCH)?;
+    let original = format!("x-{SECRET}");
+    company.wait_for(
+        "kubectl get deploy/web -n shop -o jsonpath={..env[1].value}",
+        &original,
+    )?;
+    Ok(original)
+}
+
+#[test]
+#[ignore = "suite flux"]
+fn a_corrected_secret_shows_nowhere_and_each_refused_field_keeps_its_reason() -> Result<()> {
+    let (company, _flux) = deploy()?;
+    let scenario = || {
+        substitute_a_secret(&company)?;
+        company.init("")?;
+        company.run("kubectl create rolebinding ada -n shop --clusterrole=edit --user=ada")?;
+        let edit_and_save = |commands: &[&str]| {
+            for command in commands {
+                company.run_as("ada", &format!("kubectl {command} -n shop"))?;
+            }
+            company.run_as("ada", "kubectl reverser save -n shop 2>&1 || true")
+        };
+
+        edit_and_save(&["set env deploy/web ZONE=east"])?;
+        company.wait_for_commit("east", "apps/web/")?;
+        let paste = format!("set env deploy/web ZONE={SECRET}");
+        edit_and_save(&[&paste, "set env deploy/web ZONE=west"])?;
+        company.wait_for_commit("west", "apps/web/")?;
+        let records =
+            company.wait_to_read(None, "kubectl get gitchanges -A -o yaml", "Intermediate")?;
+        ensure!(!records.contains(SECRET), "{records}");
+
+        edit_and_save(&["reverser undo deploy/web --yes"])?;
+        let zone =
+            r#"kubectl get deploy/web -n shop -o 'jsonpath={..env[?(@.name=="ZONE")].value}'"#;
+        company.wait_for(zone, "east")?;
+
+        edit_and_save(&[
+            "scale deploy/web --replicas=5",
+            "set env deploy/web PUBLIC_URL=x-other",
+        ])?;
+        wait_for_refusals(&company, "SuppliedByApplier", "web")?;
+        wait_for_refusals(&company, "Autoscaled", "web")
+    };
+    company.explain(scenario())
+}
+
 #[test]
 #[ignore = "suite flux"]
 fn putting_a_substituted_secret_back_ends_its_refusal_and_shows_it_nowhere() -> Result<()> {
-    // It does not look like a credential, which would be masked for that alone.
-    const SECRET: &str = "kettle91orchard";
     let (company, _flux) = deploy()?;
     let set_url = |change: &str, states: &str| {
         company.run_as(
@@ -431,19 +489,7 @@ fn putting_a_substituted_secret_back_ends_its_refusal_and_shows_it_nowhere() -> 
         )
     };
     let scenario = || {
-        company.run(&format!(
-            "kubectl create secret generic backend -n flux-system --from-literal=DSN={SECRET}"
-        ))?;
-        company.push(
-            r"sed -i '0,/substituteFrom:/s//&\n      - {kind: Secret, name: backend}/' clusters/staging/apps.yaml
-            sed -i 's|https://shop.${DOMAIN}|x-${DSN}|' apps/web/base/deployment.yaml",
-        )?;
-        company.run(FETCH)?;
-        let original = format!("x-{SECRET}");
-        company.wait_for(
-            "kubectl get deploy/web -n shop -o jsonpath={..env[1].value}",
-            &original,
-        )?;
+        let original = substitute_a_secret(&company)?;
         company.init("")?;
         company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
 

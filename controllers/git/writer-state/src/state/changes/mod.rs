@@ -86,6 +86,7 @@ struct InFlight {
     result: Option<Arc<ObjectResult>>,
     /// Its fields that have another value at the end of its commit window.
     superseded: Vec<FieldPath>,
+    neighbours: Neighbours,
     history: History,
     /// Set once a push of the previous process is found to have it: the commit, if it needed one.
     #[expect(clippy::option_option, reason = "it may have landed without a commit")]
@@ -93,6 +94,13 @@ struct InFlight {
     replaced: Replaced,
     held_by: Option<Arc<Cause>>,
     writer: Writer,
+}
+
+/// The fields of a change that others in its commit window have too. The plan sees only the first and the last value.
+#[derive(Debug, Clone, Default)]
+struct Neighbours {
+    set_before: Vec<FieldPath>,
+    set_after: Vec<FieldPath>,
 }
 
 /// What its object had before an edit, which decides what its values can reveal.
@@ -123,6 +131,7 @@ impl InFlight {
             edit,
             result: None,
             superseded: Vec::new(),
+            neighbours: Neighbours::default(),
             history: History::MayBeEdited,
             landed: None,
             replaced: Replaced::Nothing,
@@ -152,6 +161,19 @@ impl InFlight {
         self.entry.id.operation() == Some(model::Operation::Delete)
     }
 
+    /// Returns its fields that one of the other changes of its object has too.
+    fn shared_with(&self, others: &[&Self]) -> Vec<FieldPath> {
+        let mut paths = self.paths();
+        paths.retain(|path| others.iter().any(|other| other.writes(path)));
+        paths
+    }
+
+    fn writes(&self, path: &FieldPath) -> bool {
+        let edit = self.edit.as_deref().filter(|edit| !edit.is_whole());
+        let fields = edit.map(|edit| edit.changed_fields().unwrap_or_default());
+        fields.is_none_or(|fields| fields.iter().any(|field| field.overlaps(path)))
+    }
+
     /// Returns its fields that the later changes of its object, which come oldest first, leave with another value.
     fn superseded_by(&self, later: &[&Self]) -> Vec<FieldPath> {
         let mut paths = self.paths();
@@ -167,7 +189,7 @@ impl InFlight {
             path.get(&state).cloned()
         };
         paths.retain(|path| {
-            let writes_it = |it: &&&Self| it.paths().iter().any(|other| other.overlaps(path));
+            let writes_it = |it: &&&Self| it.writes(path);
             let last = later
                 .iter()
                 .rfind(writes_it)
@@ -353,15 +375,21 @@ impl Changes {
         for (id, numbers) in by_object {
             let result = Arc::new(results.0.get(&id).cloned().unwrap_or_default());
             let changes = Vec::from_iter(numbers.iter().map(|number| &self.in_flight[number]));
-            let superseded = (changes.iter().enumerate())
-                .map(|(position, change)| change.superseded_by(&changes[position + 1..]));
-            let superseded = Vec::from_iter(superseded);
+            let in_window = Vec::from_iter(changes.iter().enumerate().map(|(position, change)| {
+                let (earlier, later) = (&changes[..position], &changes[position + 1..]);
+                let neighbours = Neighbours {
+                    set_before: change.shared_with(earlier),
+                    set_after: change.shared_with(later),
+                };
+                (change.superseded_by(later), neighbours)
+            }));
 
             let mut history = history_of(&id);
-            for (number, superseded) in numbers.iter().zip(superseded) {
+            for (number, (superseded, neighbours)) in numbers.iter().zip(in_window) {
                 if let Some(change) = self.in_flight.get_mut(number) {
                     change.result = Some(Arc::clone(&result));
                     (change.superseded, change.history) = (superseded, history);
+                    change.neighbours = neighbours;
                 }
                 if history == History::FromGit {
                     history = History::MayBeEdited;

@@ -250,7 +250,25 @@ impl Report {
         }
     }
 
+    /// A value that its commit window has only passed through may be a pasted secret, and no plan has seen it.
     fn trust(&self, path: &FieldPath, edit: &Edit, config: &TargetConfig) -> Trust {
+        let trust = self.trust_by_plan(path, edit, config);
+        if !config.may_name_secrets() {
+            return trust;
+        }
+        let neighbours = &self.change.neighbours;
+        let is_old_unseen = neighbours.set_before.contains(path);
+        let is_new_unseen = neighbours.set_after.contains(path);
+        match (trust, is_old_unseen, is_new_unseen) {
+            (Trust::All, true, false) => Trust::OnlyNew,
+            (Trust::All, false, true) => Trust::OnlyOld,
+            (Trust::All, true, true) => Trust::NoText(Mask::Intermediate),
+            (Trust::NewText, _, true) => Trust::NoText(Mask::MayBeSecret),
+            _ => trust,
+        }
+    }
+
+    fn trust_by_plan(&self, path: &FieldPath, edit: &Edit, config: &TargetConfig) -> Trust {
         let (result, history) = (self.change.result.as_deref(), self.change.history);
         let is_checked = result.is_some_and(|result| result.has_checked_values(path));
         let is_pending = matches!(self.end, End::Pending);

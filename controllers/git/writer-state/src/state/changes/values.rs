@@ -20,6 +20,10 @@ const ELLIPSIS: char = '…';
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Trust {
     All,
+    /// A later edit in its commit window has replaced the new one.
+    OnlyOld,
+    /// An earlier edit in its commit window has set the old one.
+    OnlyNew,
     /// The new one, apart from what it repeats of the old object.
     NewText,
     NoText(Mask),
@@ -111,6 +115,8 @@ impl<'e> Values<'e> {
             let mask = match trust {
                 _ if self.has_credential(&text) => Some(Mask::Credential),
                 Trust::NoText(why) if !is_public(path, value) => Some(why),
+                Trust::OnlyOld if !is_old && !is_public(path, value) => Some(Mask::Intermediate),
+                Trust::OnlyNew if is_old && !is_public(path, value) => Some(Mask::Intermediate),
                 Trust::NewText if !is_public(path, value) && (is_old || repeats_old()) => {
                     Some(Mask::MayBeSecret)
                 }
@@ -168,7 +174,7 @@ impl<'e> Values<'e> {
             // The check finds where a credential begins, but not how many lines it has.
             let mut present = values.iter().flatten();
             let has_credential = present.any(|it| self.has_credential(&all_text(it)));
-            if has_credential || (hides_old && matches!(trust, Trust::NoText(_))) {
+            if has_credential || (hides_old && trust != Trust::NewText) {
                 for (sign, _) in ['-', '+'].iter().zip(values).filter(|it| it.1.is_some()) {
                     text += &format!("{sign} {HIDDEN}\n");
                 }
@@ -289,6 +295,8 @@ mod tests {
                 Trust::All,
                 "* *, one:kettle/orchard two:kettle/orchard, red blue, - new",
             ),
+            (Trust::OnlyOld, "* *, one:kettle/orchard *, red *, - *"),
+            (Trust::OnlyNew, "* *, * two:kettle/orchard, * blue, - new"),
             (Trust::NewText, "* *, * *, * blue, - new"),
             (NO_TEXT, "* *, * *, * *, - *"),
         ] {
@@ -323,8 +331,10 @@ mod tests {
     #[test]
     fn without_trust_a_diff_has_no_text() {
         let (edit, fields) = edit(json!({"a": "other"}), json!({"a": "kettle/orchard"}));
-        let diff = Values::of(&edit, vec![NO_TEXT]).diff(&fields);
-        assert_eq!(diff, ".data.a\n- (hidden)\n+ (hidden)\n");
+        for trust in [NO_TEXT, Trust::OnlyOld, Trust::OnlyNew] {
+            let diff = Values::of(&edit, vec![trust]).diff(&fields);
+            assert_eq!(diff, ".data.a\n- (hidden)\n+ (hidden)\n");
+        }
     }
 
     #[test]
