@@ -4,15 +4,19 @@ use model::RefusalCode;
 use proptest::test_runner::RngSeed;
 use status_store::ledger::{ChangeState, ChangeSubject, EditId, Topic, Update};
 
-use super::refused_folder::{issues, removal};
+use super::refused_folder::{issues, removal_at};
 use super::*;
 use crate::cycle::Replay;
 
 /// Checks the reports of every simulation: a change gets its one outcome in the step in which it leaves the journal.
+///
+/// A change that is delivered again is still one change. It has its outcome when its last copy leaves, and keeps it.
 #[derive(Default)]
 pub(super) struct Reports {
     /// The changes in the journal.
     open: BTreeMap<DeliveryNumber, (ResourceId, String)>,
+    /// How often each change was delivered.
+    copies: BTreeMap<(ResourceId, String), usize>,
     /// The last report with each id, of the running process.
     last: BTreeMap<EditId, Update>,
     /// The outcomes of changes, of all processes.
@@ -28,8 +32,9 @@ impl Reports {
                 ..
             } => {
                 let version = it.delivery.change.resource_version().to_owned();
-                self.open
-                    .insert(it.number, (it.delivery.object_id().clone(), version));
+                let change = (it.delivery.object_id().clone(), version);
+                *self.copies.entry(change.clone()).or_default() += 1;
+                self.open.insert(it.number, change);
             }
             _ => {}
         }
@@ -49,14 +54,25 @@ impl Reports {
                 continue;
             }
             let before = self.last.insert(update.entry.id.clone(), update.clone());
-            assert!(
-                before.is_none_or(|it| !has_ended(&it)),
-                "a second outcome: {update:?}"
-            );
-            if let Some(id) = update.entry.id.object().filter(|_| has_ended(&update)) {
-                ended.push((id.clone(), update.entry.resource_version.clone()));
+            let change = change_of(&update);
+            if let Some(before) = before.filter(has_ended) {
+                let is_repeat = change.is_some_and(|it| self.copies[&it] > 1)
+                    && before.entry.state() == update.entry.state();
+                assert!(is_repeat, "a second outcome: {update:?}");
+            } else if let Some(change) = change.filter(|_| has_ended(&update)) {
+                ended.push(change);
                 self.outcomes.push(update);
             }
+        }
+
+        for change in settled.extract_if(.., |change| self.copies[&*change] > 1) {
+            let has_copy = self.open.values().any(|it| *it == change);
+            let mut with_outcome = self.outcomes.iter().filter_map(change_of);
+            assert!(
+                has_copy || with_outcome.any(|it| it == change),
+                "{change:?}"
+            );
+            ended.retain(|it| *it != change);
         }
         settled.sort();
         ended.sort();
@@ -77,6 +93,11 @@ impl Reports {
             ChangeState::NotWritten { .. } => &update.entry.cause().unwrap().reason,
         }
     }
+}
+
+fn change_of(update: &Update) -> Option<(ResourceId, String)> {
+    let entry = &update.entry;
+    Some((entry.id.object()?.clone(), entry.resource_version.clone()))
 }
 
 fn has_ended(update: &Update) -> bool {
@@ -269,7 +290,7 @@ proptest! {
             is_disturbed |= matches!(step, Step::Suspend(true) | Step::Withdraw | Step::Delete(_));
             match step {
                 Step::Edit(to, name, by) => sim.send(delivery(to, name, version, by)),
-                Step::Delete(name) => sim.send(removal(name, "carol")),
+                Step::Delete(name) => sim.send(removal_at(name, version, "carol")),
                 Step::Snapshot => sim.snapshot(None, &[]),
                 Step::Pass(millis) => sim.advance(millis),
                 Step::End(end) => end_cycle(&mut sim, end, is_broken),

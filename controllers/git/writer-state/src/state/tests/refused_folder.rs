@@ -5,13 +5,17 @@ use crate::cycle::Replay;
 use crate::state::schedule::RECHECK_INTERVAL;
 
 pub(super) fn removal(name: &str, by: &str) -> BranchMessage {
+    removal_at(name, 9, by)
+}
+
+pub(super) fn removal_at(name: &str, version: u64, by: &str) -> BranchMessage {
     let mut message = delivery("a", name, 1, by);
     if let BranchMessage::Deliver(accepted) = &mut message {
         let object = object(name, 1);
         accepted.delivery.change = Change::Remove {
             id: object.id().clone(),
             served: Arc::clone(object.served()),
-            resource_version: "9".to_owned(),
+            resource_version: version.to_string(),
             timing: model::Timing::default(),
         };
     }
