@@ -313,13 +313,12 @@ fn fields_of(documents: Vec<(String, Value)>) -> Fields {
     all
 }
 
-fn report(view: &Value, is_current: bool) -> Report {
+fn report(view: &Value, is_refusal: bool) -> Report {
     let (spec, status, now) = (&view["spec"], &view["status"], Timestamp::now());
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let fields: Vec<_> = items(&spec["fields"])
-        .chain(items(&status["fields"]))
-        .map(text)
-        .collect();
+    // In the status of a GitChange, they are results and not names.
+    let with_names = if is_refusal { status } else { spec };
+    let fields = Vec::from_iter(items(&with_names["fields"]).map(text));
     let time = |end| text(&status["period"][end]).parse().unwrap();
     let period = status["period"]
         .is_object()
@@ -343,7 +342,7 @@ fn report(view: &Value, is_current: bool) -> Report {
         period,
         first_seen: now,
         until: now,
-        is_current,
+        is_current: is_refusal,
     }
 }
 
