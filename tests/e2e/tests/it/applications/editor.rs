@@ -87,7 +87,7 @@ fn a_credential_is_refused_and_not_kept(company: &Company) -> Result<()> {
     let status =
         company.wait_to_read(ADA, &format!("{STATUS} configmap/app-2 --diff"), "exit 3")?;
     ensure!(
-        status.contains("put it into a Secret") && !status.contains(PASSWORD),
+        status.contains("put that into a Secret") && !status.contains(PASSWORD),
         "{status}"
     );
     let views = company.run("kubectl get gitchanges,refusals,events -A -o json; kubectl get gitchanges,refusals -n shop -o json")?;
