@@ -49,6 +49,8 @@ pub(crate) enum Command {
     Cursors(TargetKey, oneshot::Sender<Cursors>),
     /// Refresh discovery now.
     RefreshDiscovery,
+    /// Stop reading, deliver what was read, and end.
+    Finish,
 }
 
 impl SourceHandle {
@@ -106,6 +108,12 @@ impl SourceHandle {
     /// Fails when the source has ended.
     pub async fn refresh_discovery(&self) -> Result<(), SourceGone> {
         self.send(Command::RefreshDiscovery).await
+    }
+
+    /// Ends the source once its watches have delivered what they have read. Unlike its cancellation, that lets each
+    /// change wait for its author.
+    pub async fn finish(&self) {
+        let _gone = self.send(Command::Finish).await;
     }
 
     async fn send(&self, command: Command) -> Result<(), SourceGone> {

@@ -17,6 +17,8 @@ const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const FINAL_PUSH_TIMEOUT: Duration = Duration::from_millis(writer::state::FINAL_PUSH_TIMEOUT);
 /// The drain leaves at most this fraction of the shutdown budget to the final push.
 const FINAL_PUSH_DIVISOR: u32 = 5;
+/// How long the last changes that the watches have read may wait for their authors and the journal.
+const LAST_CHANGES_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long branch writers keep accepting changes from sources that are stopping.
 const SOURCE_STOP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time that actors get to exit after their Git sessions were aborted.
@@ -85,10 +87,11 @@ impl Supervisor {
     /// Ends the watches first, so that nothing new arrives, then the branch writers.
     pub(super) async fn end(&mut self) {
         let started = self.drain.take().map(|drain| drain.started);
+        let _expired = timeout(LAST_CHANGES_TIMEOUT, self.finish_sources()).await;
         for slot in self.sources.values() {
             slot.cancel.cancel();
         }
-        // A watch that ends passes on the changes that still waited for their author.
+        // A watch that is cancelled passes on the changes that still waited for their author.
         let _expired = timeout(SOURCE_STOP_TIMEOUT, self.sources_ended()).await;
         for slot in self.branches.values() {
             slot.cancel.cancel();
@@ -110,6 +113,13 @@ impl Supervisor {
         if timeout(EXIT_TIMEOUT, self.all_ended()).await.is_err() {
             tracing::warn!("exiting with actors still running");
         }
+    }
+
+    async fn finish_sources(&mut self) {
+        for slot in self.sources.values() {
+            slot.handle.finish().await;
+        }
+        self.sources_ended().await;
     }
 
     async fn sources_ended(&mut self) {

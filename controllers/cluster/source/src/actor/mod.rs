@@ -165,6 +165,7 @@ impl Actor {
     async fn run(mut self, mut inbox: Inbox) {
         loop {
             match self.next(&mut inbox).await {
+                Event::Command(Command::Finish) => break self.finish_watches().await,
                 Event::Command(command) => self.command(command),
                 Event::RefreshDue => self.start_discovery(),
                 Event::ApiChanged => {
@@ -221,6 +222,7 @@ impl Actor {
             Command::Resync(target, collection) => self.state.resync(&target, collection.as_ref()),
             Command::Cursors(target, reply) => drop(reply.send(self.state.cursors(&target))),
             Command::RefreshDiscovery => self.refresh_at = Instant::now(),
+            Command::Finish => {}
         }
     }
 
@@ -451,6 +453,17 @@ impl Actor {
             let mut view = catalog.view();
             view.schemas = self.schemas.list();
             self.publishers.catalog.set(view);
+        }
+    }
+
+    /// Publishes nothing, because the next process goes on with the same watches.
+    async fn finish_watches(&mut self) {
+        self.state.stop_reading();
+        while !self.watches.is_empty()
+            && let Some(ended) = self.tasks.join_next_with_id().await
+        {
+            self.watches
+                .remove(&ended.map_or_else(|error| error.id(), |(id, _)| id));
         }
     }
 

@@ -278,6 +278,16 @@ impl State {
         streams.insert(key.collection, stream);
     }
 
+    /// Lets every watch end after what it has read. One whose branch takes nothing in ends at once.
+    pub(super) fn stop_reading(&self) {
+        for stream in self.streams.values().flat_map(BTreeMap::values) {
+            match stream.sink.intake_paused() {
+                true => stream.cancel.cancel(),
+                false => stream.stop.cancel(),
+            }
+        }
+    }
+
     /// Stops a watch. While its target stays on the same branch, it first delivers what it has read.
     pub(super) fn stop(&mut self, key: &StreamKey) {
         let streams = self.streams.get_mut(&key.target);

@@ -158,7 +158,8 @@ impl Site {
         while old.process.ended()?.is_none() {
             edit(count)?;
             count += 1;
-            std::thread::sleep(std::time::Duration::from_millis(300));
+            // So often that one always waits for its author when the watches stop.
+            std::thread::sleep(std::time::Duration::from_millis(100));
         }
 
         (0..count).try_for_each(|it| {
