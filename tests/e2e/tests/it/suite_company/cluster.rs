@@ -80,6 +80,14 @@ pub(super) struct Event {
     pub(super) template: Value,
 }
 
+impl Event {
+    pub(super) fn is_generated(&self) -> bool {
+        GENERATED_OBJECTS
+            .iter()
+            .any(|it| self.object.starts_with(it))
+    }
+}
+
 impl Cluster {
     pub(super) fn watch(admin: Kubectl) -> Result<Self> {
         let workbench = Workbench::new("history")?;

@@ -1,7 +1,8 @@
 //! Everyday actions after `init --apply`, beside real Flux and real Argo CD, judged by the cluster and Git.
 //!
 //! Start with the table in `actions`. `site` deploys `examples/company` with one application for each action, and `round`
-//! plays them. Once `barrier` has passed, `oracle` answers the questions from `cluster`, `render`, `applier` `reports` and `records`. `score` compares the
+//! plays them. Once `barrier` has passed, `oracle` answers the questions from `cluster`, `render`, `applier`, `reports`, `records` and `results`.
+//! `score` compares the
 //! answers with the expected failures. `review` adds a protected branch. On the same site, `keep_live` tries
 //! `spec.keepLive`, `undo` takes each edit back, and `texts` gives special characters to the places of `layouts`.
 
@@ -17,6 +18,7 @@ mod pull;
 mod records;
 mod render;
 mod reports;
+mod results;
 mod review;
 mod round;
 mod score;

@@ -17,6 +17,8 @@ pub(super) struct Played {
     /// The resourceVersions before its first step and before its last one.
     pub(super) first_version: u64,
     pub(super) last_version: u64,
+    /// The resourceVersions that each step of a person may have written.
+    pub(super) steps: Vec<std::ops::Range<u64>>,
     pub(super) printed: String,
 }
 
@@ -103,6 +105,9 @@ impl Observation {
                 },
             };
             score.answer(name, Question::Git, problem);
+            let writes = (one.action, one.steps.as_slice());
+            let miscounted = super::results::miscounted(site, writes, &history, &self.live[name])?;
+            score.answer(name, Question::Rows, miscounted);
 
             if right == Outcome::Kept {
                 let is_live = one.action.shows_in(&self.live[name]);

@@ -21,7 +21,16 @@ pub(super) fn rows(site: &Site, action: &Action) -> Result<Vec<Value>> {
 /// Returns what a restart must not change.
 pub(super) fn summary(site: &Site, action: &Action) -> Result<Vec<String>> {
     let line = |row: &Value| {
-        ["object", "fields", "values", "author", "commit", "result"].map(|key| row[key].to_string())
+        [
+            "object",
+            "fields",
+            "values",
+            "author",
+            "commit",
+            "result",
+            "fieldResults",
+        ]
+        .map(|key| row[key].to_string())
     };
     Ok(rows(site, action)?
         .iter()

@@ -28,6 +28,7 @@ pub(super) fn play(site: &Site, actions: &[&'static Action], score: &mut Score) 
         action,
         first_version: version,
         last_version: version,
+        steps: Vec::new(),
         printed: String::new(),
     }));
 
@@ -72,6 +73,10 @@ fn take_steps(site: &Site, played: Vec<&mut Played>, number: usize) -> Result<()
         if let Some(step) = one.action.steps.get(number) {
             one.last_version = site.cluster.version()?;
             one.printed += &take(site, one.action, *step)?;
+            if !matches!(step, Step::Push(_) | Step::Wait) {
+                one.steps
+                    .push(one.last_version + 1..site.cluster.version()? + 1);
+            }
         }
     }
     Ok(())
