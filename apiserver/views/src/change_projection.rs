@@ -1,14 +1,17 @@
 //! Keeps the published `GitChange` objects equal to the change log and the lost edits, and renders only the rows that changed.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use aggregation::{ObjectKey, SnapshotPublisher};
 use jiff::Timestamp;
-use model::{RefusalCode, TargetKey};
-use status_store::Unwritten;
+use model::{Operation, RefusalCode, TargetKey};
 use status_store::change_log::ChangeReader;
-use status_store::ledger::{EditId, Entry};
+use status_store::ledger::{
+    ChangeSubject, EditId, EditReport, Entry, FieldEdit, InGit, Live, NotedField, Reported,
+};
+use status_store::{Cause, Unwritten};
 
 use crate::{PlanSource, git_change};
 
@@ -55,21 +58,16 @@ impl ChangeProjection {
         let (mut objects, mut lost_rows) = (Vec::new(), BTreeSet::new());
         for (target, entries) in lost {
             for entry in *entries {
-                let rows = rows_of(entry, all.get(target).map_or(&[], Vec::as_slice));
+                let rows = all.get(target).into_iter().flatten();
+                let rows = Vec::from_iter(rows.filter(|row| row.has_loss(entry)));
                 if rows.is_empty() {
-                    let served = entry
-                        .refusal
-                        .object
-                        .as_ref()
-                        .and_then(|id| planner.served(target, &id.type_id));
-                    let row =
-                        served.and_then(|served| Entry::of_lost(target, entry, Arc::new(served)));
+                    let row = stand_in(planner, target, entry);
                     objects.extend(
                         row.iter()
                             .flat_map(|row| git_change::project(planner, row, true)),
                     );
                 }
-                lost_rows.extend(rows);
+                lost_rows.extend(rows.into_iter().map(|row| row.id.clone()));
             }
         }
         let without_row = objects.iter().map(|object| object.key.clone()).collect();
@@ -104,24 +102,37 @@ impl ChangeProjection {
     }
 }
 
-/// Returns the rows of the edits that an entry reports as lost. If none has its fields, it is the object's last unwritten one.
-fn rows_of(lost: &Unwritten, rows: &[Arc<Entry>]) -> Vec<EditId> {
-    let is_candidate = |row: &&Arc<Entry>| {
-        row.id.object() == lost.refusal.object.as_ref()
-            && row.id.object().is_some()
-            && row.at <= lost.since
-            && !row.is_pending()
-            && row.cause().is_some()
+/// Describes a lost edit that no ledger has: one of an object that is not watched, or one whose record is gone.
+fn stand_in(planner: &dyn PlanSource, target: &TargetKey, lost: &Unwritten) -> Option<Entry> {
+    let operation = match lost.is_deletion {
+        true => Operation::Delete,
+        false => Operation::Update,
     };
-    let candidates = rows
-        .iter()
-        .filter(|_| lost.refusal.code != RefusalCode::NotWatched)
-        .filter(is_candidate);
+    let object = lost.refusal.object.clone()?;
+    let served = Arc::new(planner.served(target, &object.type_id)?);
+    let mut hasher = DefaultHasher::new();
+    (&object, &lost.fields).hash(&mut hasher);
+    let id = EditId {
+        target: target.clone(),
+        subject: ChangeSubject::Object(object, operation),
+        resource_version: hasher.finish(),
+    };
 
-    let last_with = |field: &String| candidates.clone().rfind(|row| row.names().contains(field));
-    let mut found = Vec::from_iter(lost.fields.iter().filter_map(last_with));
-    if found.is_empty() {
-        found.extend(candidates.clone().next_back());
-    }
-    found.into_iter().map(|row| row.id.clone()).collect()
+    let cause = Arc::new(Cause::from(&lost.refusal));
+    let field = |noted: NotedField<'_>| {
+        let mut field = FieldEdit::new(noted.name.clone());
+        (field.git, field.reported) = (InGit::Refused(Arc::clone(&cause)), Some(Reported::Lost));
+        // An edit of an unwatched object counts as lost too, but may still be live.
+        if lost.refusal.code != RefusalCode::NotWatched {
+            field.live = Live::Reverted;
+        }
+        field
+    };
+    Some(Entry {
+        resource_version: String::new(),
+        author: lost.author.clone(),
+        edit: Some(EditReport::default()),
+        fields: NotedField::all_of(lost).map(field).collect(),
+        ..Entry::new(id, served, lost.since)
+    })
 }

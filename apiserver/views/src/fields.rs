@@ -27,9 +27,13 @@ impl Content {
     }
 
     /// Returns names of fields. They count as content if the type may be sensitive, since they list a Secret's keys.
-    pub(crate) fn field_names(self, names: &[String], served: Option<&ServedType>) -> Vec<String> {
+    pub(crate) fn field_names(
+        self,
+        names: &[impl ToString],
+        served: Option<&ServedType>,
+    ) -> Vec<String> {
         if self == Self::Shown || served.is_some_and(|it| !it.sensitive) {
-            names.to_vec()
+            names.iter().map(ToString::to_string).collect()
         } else {
             Vec::new()
         }

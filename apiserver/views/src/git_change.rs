@@ -8,8 +8,8 @@ use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
 use crds::views::change::{self, FieldStatus, FieldValues, Spec, State, Status};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
+use model::Operation;
 use model::fields::Place;
-use model::{Operation, RefusalCode};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -158,7 +158,7 @@ impl Resource for GitChanges {
 
 /// Returns the view of an entry, and its copy if it has one. `is_lost` says that its target lists it as a lost edit.
 pub(crate) fn project(planner: &dyn PlanSource, entry: &Entry, is_lost: bool) -> Vec<Object> {
-    let lost = is_lost.then(|| entry.as_lost());
+    let lost = is_lost.then(|| entry.with_reverted_losses());
     let entry = lost.as_ref().unwrap_or(entry);
     let target = &entry.id.target;
     let (operation, id, collection) = match &entry.id.subject {
@@ -236,10 +236,7 @@ fn field_status(entry: &Entry, at: &Whereabouts, is_copy: bool, is_lost: bool) -
 
 fn status(entry: &Entry, content: Content, is_copy: bool, is_lost: bool) -> Status {
     let of_field = |field: &FieldEdit| {
-        // An edit of an unwatched object counts as lost too, but may still be live.
-        let is_unwatched = (field.git.cause()).is_some_and(|it| it.is(RefusalCode::NotWatched));
-        let has_left = matches!(field.live, Live::Reverted | Live::Overwritten);
-        let is_lost = is_lost && field.git.cause().is_some() && (has_left || is_unwatched);
+        let is_lost = is_lost && field.is_lost();
         FieldStatus {
             field: field.name.to_string(),
             ..field_status(entry, &entry.whereabouts_of(field), is_copy, is_lost)

@@ -370,7 +370,7 @@ fn each_unwritten_entry_of_an_object_has_its_own_name_and_a_restricted_author() 
             fields: Vec::new(),
         },
         kind,
-        fields: vec!["data.beta".to_owned()],
+        fields: vec!["data.beta".into()],
         author: model::Author::Actor(model::Identity {
             username: "alice".to_owned(),
             display_name: None,

@@ -201,8 +201,7 @@ impl Writer {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Leftover {
     pub object: crate::ResourceId,
-    /// The field, in its display form; empty for the whole object.
-    pub field: String,
+    pub field: crate::FieldName,
     pub kept_by: KeptBy,
 }
 
@@ -217,10 +216,10 @@ pub enum KeptBy {
 }
 
 impl Leftover {
-    pub fn new(id: &crate::ResourceId, field: String) -> Self {
+    pub fn new(id: &crate::ResourceId, field: impl Into<crate::FieldName>) -> Self {
         Self {
             object: id.clone(),
-            field,
+            field: field.into(),
             kept_by: KeptBy::Unknown,
         }
     }

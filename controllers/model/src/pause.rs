@@ -2,7 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use crate::{Actor, FieldPath, Leftover, Refusal, RefusalCode, RefusalScope, ResourceId};
+use crate::{
+    Actor, FieldName, FieldPath, Leftover, Refusal, RefusalCode, RefusalScope, ResourceId,
+};
 
 /// It is a label, because `kubectl rollout undo` restores annotations. Its value does not matter.
 pub const LABEL: &str = "configbutler.ai/paused";
@@ -41,10 +43,10 @@ pub fn refusal(id: &ResourceId) -> Refusal {
 
 impl Leftover {
     /// Returns the mark of a field, in its display form, that was changed during a pause.
-    pub fn from_pause(id: &ResourceId, field: String) -> Self {
+    pub fn from_pause(id: &ResourceId, field: impl Into<FieldName>) -> Self {
         Self {
             object: id.clone(),
-            field,
+            field: field.into(),
             kept_by: crate::applier::KeptBy::Pause,
         }
     }
@@ -84,8 +86,8 @@ const COUPLED: [&[&str]; 4] = [
 ];
 
 /// Returns whether a field of a live object may be invalid without the value of a marked one, which Git lacks.
-pub fn may_depend(field: &FieldPath, live: &Value, mark: &str) -> bool {
-    let path = field.to_string();
+pub fn may_depend(field: &FieldPath, live: &Value, name: &FieldName) -> bool {
+    let (path, mark) = (field.to_string(), name.as_str());
     let is_in = |keys: &[&str], text: &str| text.split(['.', '[']).any(|step| keys.contains(&step));
     let is_coupled = |keys: &&[&str]| {
         is_in(keys, mark)
@@ -100,9 +102,9 @@ pub fn may_depend(field: &FieldPath, live: &Value, mark: &str) -> bool {
     // A request may not exceed the limit of its resource and container.
     let is_bounded = [(".limits", ".requests"), (".requests", ".limits")]
         .iter()
-        .any(|(own, other)| field.overlaps_text(&mark.replace(own, other)));
+        .any(|(own, other)| FieldName::from(mark.replace(own, other)).overlaps(field));
 
-    !field.overlaps_text(mark) && (is_chosen || is_bounded || COUPLED.iter().any(is_coupled))
+    !name.overlaps(field) && (is_chosen || is_bounded || COUPLED.iter().any(is_coupled))
 }
 
 fn has_key(value: &Value, keys: &[&str]) -> bool {
@@ -154,7 +156,7 @@ mod tests {
             (&["spec", "image"], ".spec.command", false),
         ] {
             assert_eq!(
-                may_depend(&FieldPath::of_keys(field), &live, mark),
+                may_depend(&FieldPath::of_keys(field), &live, &mark.into()),
                 depends,
                 "{mark}"
             );

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{Author, Gap, Millis, Refusal, RefusalCode, ResourceId};
+use model::{Author, FieldName, Gap, Millis, Refusal, RefusalCode, ResourceId};
 use serde::{Deserialize, Serialize};
 
 /// One entry of the record. It contains no value of an object.
@@ -14,8 +14,8 @@ pub struct Unwritten {
     pub kind: UnwrittenKind,
     /// Whether the object was deleted.
     pub is_deletion: bool,
-    /// The first of the fields, in their display form. Empty for the whole object, or if they are not known.
-    pub fields: Vec<String>,
+    /// The first of the fields. Empty for the whole object, or if they are not known.
+    pub fields: Vec<FieldName>,
     /// The operator, if a snapshot found the difference. Only the views may show it.
     pub author: Author,
     /// When it was recorded, in wall time.

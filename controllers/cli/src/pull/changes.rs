@@ -85,7 +85,9 @@ pub(super) fn describe(
                 // Where Git is ahead, the known fields are those that are not written.
                 fields.retain(|field| match is_ahead(&one.id) {
                     true => !owners.is_applied_client_side(field),
-                    false => differing.iter().any(|text| field.overlaps_text(text)),
+                    false => differing
+                        .iter()
+                        .any(|text| model::FieldName::from(text.as_str()).overlaps(field)),
                 });
             }
 

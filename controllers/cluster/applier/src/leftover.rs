@@ -8,7 +8,7 @@ use model::{ResourceId, pause};
 pub fn leftover_from_status(leftover: &Leftover) -> Option<status_store::Leftover> {
     Some(status_store::Leftover {
         object: ResourceId::parse(&leftover.object)?,
-        field: leftover.field.clone().unwrap_or_default(),
+        field: leftover.field.clone().unwrap_or_default().into(),
         kept_by: match leftover.manager.as_deref() {
             None | Some("") => KeptBy::Unknown,
             Some(pause::FIELD_MANAGER) => KeptBy::Pause,
@@ -21,7 +21,7 @@ pub fn leftover_from_status(leftover: &Leftover) -> Option<status_store::Leftove
 pub fn leftover_for_status(leftover: &status_store::Leftover) -> Leftover {
     Leftover {
         object: leftover.object.to_string(),
-        field: Some(leftover.field.clone()).filter(|field| !field.is_empty()),
+        field: Some(leftover.field.to_string()).filter(|field| !field.is_empty()),
         manager: match &leftover.kept_by {
             KeptBy::Unknown => None,
             KeptBy::Manager(manager) => Some(manager.clone()),

@@ -103,7 +103,7 @@ mod tests {
             base_commit: Some(commit("a")),
             leftovers: vec![status_store::Leftover {
                 object: model::ResourceId::parse("configmaps team-a/web").unwrap(),
-                field: "data.x".to_owned(),
+                field: "data.x".into(),
                 kept_by: model::applier::KeptBy::Unknown,
             }],
             ..status_store::ApplierView::default()

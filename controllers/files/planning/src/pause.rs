@@ -113,7 +113,7 @@ impl States<'_> {
     /// Returns what to write for a changed field, unless that has or needs a value from the pause.
     fn own_part(&self, edit: &Edit, field: &FieldPath) -> Option<FieldPath> {
         let marks = &edit.paused_fields;
-        let is_marked = |field: &FieldPath| marks.iter().any(|mark| field.overlaps_text(mark));
+        let is_marked = |field: &FieldPath| marks.iter().any(|mark| mark.overlaps(field));
         if marks.iter().any(|mark| may_depend(field, &self.live, mark)) {
             return None;
         }

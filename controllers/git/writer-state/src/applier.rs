@@ -228,7 +228,7 @@ pub struct SharedFolder {
     pub before_pause: BTreeMap<ResourceId, Vec<model::edit::OldValue>>,
     /// The fields that are reported because Git may be right, by object. No fields stand for all.
     #[serde(default)]
-    pub conflicts: Vec<(ResourceId, Vec<String>)>,
+    pub conflicts: Vec<(ResourceId, Vec<model::FieldName>)>,
     /// Edited fields that are refused because Git does not supply them or their object.
     pub refused_fields: Vec<Leftover>,
 }

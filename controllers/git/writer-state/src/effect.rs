@@ -133,6 +133,9 @@ pub enum Occurrence {
     Lost {
         target: TargetKey,
         refusal: Refusal,
+        /// That of its field, which may name more.
+        #[serde(default)]
+        cause: Option<status_store::Cause>,
         /// Set under `capture: Edits`, if the object exists.
         live: Option<LiveReference>,
     },

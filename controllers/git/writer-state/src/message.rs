@@ -131,7 +131,7 @@ pub struct UnwatchedEdit {
     pub id: model::ResourceId,
     pub live: crate::effect::LiveReference,
     /// The outermost names of the fields that editors own.
-    pub fields: Vec<String>,
+    pub fields: Vec<model::FieldName>,
 }
 
 /// An accepted change. It stays in the journal until it is settled.

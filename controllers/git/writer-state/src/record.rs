@@ -87,11 +87,7 @@ fn strip_request(request: &mut CycleRequest) {
         .values_mut()
         .flat_map(|it| &mut it.subjects)
     {
-        let states = subject
-            .live
-            .iter_mut()
-            .chain(subject.noted_states.values_mut());
-        states.for_each(strip);
+        subject.live.iter_mut().for_each(strip);
     }
     request.drafts.iter_mut().for_each(strip_draft);
     for write in &mut request.pending {

@@ -55,6 +55,9 @@ pub struct ObjectResult {
     pub differing: Vec<FieldName>,
     pub values_file: Option<RepoPath>,
     pub side_effects: Vec<String>,
+    /// The refused fields that have the values from before their first unwritten edits again.
+    #[serde(skip)]
+    pub restored: Vec<FieldPath>,
 }
 
 /// The result of one field.
@@ -206,12 +209,25 @@ impl ObjectResult {
             return cause.map_or(FieldResult::Accepted, FieldResult::Refused);
         };
 
+        if self.is_restored(path) {
+            return FieldResult::Accepted;
+        }
+
         let named = naming(refusal, path).filter(|_| !is_whole);
         let cause = Cause::of_field(refusal, named.and_then(|it| it.culprit.as_ref()));
         match self.is_written && named.is_none() {
             true => FieldResult::Partial(cause),
             false => FieldResult::Refused(cause),
         }
+    }
+
+    /// Returns whether a refused field has the value again that Git leads to, if only through an applier or an autoscaler.
+    /// A further edit of it is still refused.
+    pub(crate) fn is_restored(&self, path: &FieldPath) -> bool {
+        use model::RefusalCode::{Autoscaled, SuppliedByApplier};
+        let refusal = || self.refusal_of(path);
+        self.restored.contains(path)
+            && refusal().is_some_and(|it| matches!(it.code, Autoscaled | SuppliedByApplier))
     }
 
     /// Returns whether the plan has withheld a credential or a secret of the object.

@@ -54,7 +54,7 @@ pub struct Edit {
     pub timing: Timing,
     /// The object's fields that had values from a pause when the edit arrived, in their display form.
     #[serde(skip)]
-    pub paused_fields: Vec<String>,
+    pub paused_fields: Vec<crate::FieldName>,
     /// For an edit from the watch history, the object after the later edits of that history.
     #[serde(skip)]
     pub last_state: Option<Arc<DesiredObject>>,

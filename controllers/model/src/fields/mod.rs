@@ -219,40 +219,6 @@ impl FieldPath {
         self.0.iter().zip(&other.0).all(|(a, b)| a == b)
     }
 
-    /// Like [`overlaps`](Self::overlaps), for a path in its display form. Each `*` of a masked secret matches a byte.
-    pub fn overlaps_text(&self, other: &str) -> bool {
-        let own = self.to_string();
-        let is_masked = other.contains("***");
-        let is_same = own
-            .bytes()
-            .zip(other.bytes())
-            .all(|(own, other)| own == other || (is_masked && other == b'*'));
-
-        let next = own
-            .as_bytes()
-            .get(other.len())
-            .or(other.as_bytes().get(own.len()));
-        is_same && matches!(next, None | Some(b'.' | b'['))
-    }
-
-    /// Like [`overlaps_text`](Self::overlaps_text), for a path that may tell the items of a list apart by their names.
-    /// A plan does that, where managed fields have the number of a port.
-    pub fn may_be_named(&self, other: &str) -> bool {
-        let is_by_name = |step: &&Step| match step {
-            Step::Key(_) => true,
-            Step::Item(key) => key.names().all(|name| name == "name"),
-        };
-        let list = Self(self.0.iter().take_while(is_by_name).cloned().collect());
-        let item = other.strip_prefix(&list.to_string());
-        self.overlaps_text(other)
-            || (list != *self && item.is_some_and(|it| it.starts_with("[name=")))
-    }
-
-    /// Returns whether a path in its display form is this field or a part of it.
-    pub fn contains_text(&self, other: &str) -> bool {
-        self.overlaps_text(other) && self.to_string().len() <= other.len()
-    }
-
     /// Cuts the path before a key that may be the substituted form of one in `document`, and so may be secret.
     pub fn cut_substituted_key(&mut self, document: &Value) {
         let Some(at) = (0..self.0.len()).find(|at| get(document, &self.0[..=*at]).is_none()) else {

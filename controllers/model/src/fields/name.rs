@@ -24,6 +24,12 @@ pub struct FieldName {
 }
 
 impl FieldName {
+    pub const WHOLE: Self = Self {
+        text: String::new(),
+        path: FieldPath(Vec::new()),
+        is_exact: true,
+    };
+
     /// Names a field without a key that may be the substituted form of one in `document`, and so may be secret.
     ///
     /// It still tells the field from its neighbours. Once it has been stored, it stands for them too.
@@ -64,6 +70,16 @@ impl FieldName {
     pub fn overlaps(&self, field: &FieldPath) -> bool {
         let mut pairs = self.path.0.iter().zip(&field.0);
         pairs.all(|(own, other)| own.may_be(other))
+    }
+
+    /// Returns whether it is that field or a part of it.
+    pub fn is_within(&self, field: &FieldPath) -> bool {
+        field.0.len() <= self.path.0.len() && self.overlaps(field)
+    }
+
+    /// The same, where a mask matches nothing. It could stand for any key of its length.
+    pub fn is_surely_within(&self, field: &FieldPath) -> bool {
+        self.is_within(field) && self.text.starts_with(&field.to_string())
     }
 
     /// Returns whether it is that field.
@@ -111,7 +127,7 @@ fn may_be(masked: &str, text: &str) -> bool {
 
 impl Default for FieldName {
     fn default() -> Self {
-        (&FieldPath::default()).into()
+        Self::WHOLE
     }
 }
 
@@ -250,6 +266,13 @@ mod tests {
         let name = FieldName::without_substituted_key(&path(".data.hunter2"), &document);
         assert_eq!((name.as_str(), name.path()), (".data", None));
         assert!(name.names(&path(".data.hunter2")) && !name.overlaps(&path(".data.k")));
+    }
+
+    #[test]
+    fn a_key_of_the_same_length_is_not_surely_a_masked_one() {
+        let mark = FieldName::from(".data.********");
+        assert!(!mark.is_surely_within(&FieldPath::of_keys(&["data", "currency"])));
+        assert!(mark.is_surely_within(&FieldPath::of_keys(&["data"])));
     }
 
     #[test]

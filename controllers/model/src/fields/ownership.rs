@@ -116,21 +116,21 @@ impl Ownership {
             && (time(self) > time(earlier) || (self.1.is_some() && self.1 != earlier.1))
     }
 
-    /// Like [`applier_lists`](Self::applier_lists), for a path in its display form.
-    pub fn applier_lists_text(&self, text: &str) -> bool {
+    /// Like [`applier_lists`](Self::applier_lists), for a name that may have a mask.
+    pub fn applier_lists_named(&self, name: &super::FieldName) -> bool {
         let sets = self
             .appliers()
             .map(|manager| (FieldPath::default(), &manager.fields));
         let mut open = Vec::from_iter(sets);
         while let Some((path, set)) = open.pop() {
-            if path.to_string().len() >= text.len() {
+            if path.to_string().len() >= name.as_str().len() {
                 return true;
             }
             for (member, below) in set.as_object().into_iter().flatten() {
                 let inner = step_of(member).map(|step| FieldPath([&path.0[..], &[step]].concat()));
                 open.extend(
                     inner
-                        .filter(|inner| inner.overlaps_text(text))
+                        .filter(|inner| name.overlaps(inner))
                         .map(|inner| (inner, below)),
                 );
             }

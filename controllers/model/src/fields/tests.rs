@@ -255,7 +255,11 @@ fn paths_overlap_in_their_display_form_too() {
     ] {
         let other = FieldPath::of_keys(other);
         assert_eq!(label.overlaps(&other), overlaps, "{other}");
-        assert_eq!(label.overlaps_text(&other.to_string()), overlaps, "{other}");
+        assert_eq!(
+            FieldName::from(other.to_string()).overlaps(&label),
+            overlaps,
+            "{other}"
+        );
     }
 }
 

@@ -206,10 +206,15 @@ fn causes(entry: &Entry) -> Vec<String> {
 }
 
 /// Returns the Event for an edit that will not reach Git any more.
-pub(super) fn lost_event(refusal: &Refusal, live: &LiveReference) -> Option<PendingEvent> {
+pub(super) fn lost_event(
+    refusal: &Refusal,
+    of_field: Option<&Cause>,
+    live: &LiveReference,
+) -> Option<PendingEvent> {
+    let of_object = Cause::from(refusal);
     let Cause {
         message, remedy, ..
-    } = Cause::from(refusal).in_editors_words();
+    } = of_field.unwrap_or(&of_object).in_editors_words();
     let what = match refusal.code {
         model::RefusalCode::NotWatched => "the edit is not committed, and can be reverted",
         _ => "an edit was reverted before it reached Git",

@@ -94,12 +94,15 @@ impl EventWriter {
             Occurrence::Lost {
                 target,
                 refusal,
+                cause,
                 live,
             } => {
                 let live = live
                     .as_ref()
                     .filter(|_| edits::is_local(&self.stores, target));
-                if let Some(event) = live.and_then(|live| edits::lost_event(refusal, live)) {
+                if let Some(event) =
+                    live.and_then(|live| edits::lost_event(refusal, cause.as_ref(), live))
+                {
                     self.edits.0.emit(event);
                 }
                 target

@@ -178,7 +178,7 @@ fn for_status(entry: &Unwritten, sensitivity: &model::Sensitivity) -> UnwrittenC
         .object
         .as_ref()
         .is_some_and(|id| sensitivity.is_sensitive(&id.type_id));
-    let short = |text: &String| text[..text.floor_char_boundary(MAX_TEXT)].to_owned();
+    let short = |text: &str| text[..text.floor_char_boundary(MAX_TEXT)].to_owned();
     UnwrittenChange {
         object: entry.refusal.object.as_ref().map(ToString::to_string),
         deleted: entry.is_deletion.then_some(true),
@@ -186,7 +186,7 @@ fn for_status(entry: &Unwritten, sensitivity: &model::Sensitivity) -> UnwrittenC
             .fields
             .iter()
             .filter(|_| !is_sensitive)
-            .map(short)
+            .map(|name| short(name.as_str()))
             .collect(),
         reason: entry.refusal.code.to_string(),
         message: short(&entry.refusal.message),
@@ -222,7 +222,7 @@ fn from_status(stored: &UnwrittenChange, is_owned: bool) -> Option<Unwritten> {
         kind: status_store::UnwrittenKind::Fields,
         refusal,
         is_deletion,
-        fields: stored.fields.clone(),
+        fields: stored.fields.iter().map(|it| it.as_str().into()).collect(),
         author: Author::Operator,
         since,
         period: stored

@@ -100,6 +100,18 @@ impl ChangeLog {
         unreadable
     }
 
+    /// Lists edits that an earlier process has stored elsewhere, unless their records are known.
+    pub fn add_missing(&self, mut entries: Vec<Entry>) {
+        self.rows.send_if_modified(|rows| {
+            entries.retain(|entry| rows.entries.get(&entry.id).is_none());
+            let has_any = !entries.is_empty();
+            if has_any {
+                rows.restore(entries.into_iter());
+            }
+            has_any
+        });
+    }
+
     /// Takes what `spec.keepLive` knows about a listed edit.
     pub fn set_liveness(&self, id: &EditId, liveness: Option<Liveness>) {
         self.rows

@@ -21,7 +21,8 @@ const ENTRY_BYTES: usize = 8 << 10;
 /// Who keeps the entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Holder {
-    /// It never drops a change that is on its way. The buffer of its branch bounds those.
+    /// It never drops a change that is on its way to Git or back. The buffer of its branch bounds the former, and the
+    /// number of fields the latter. Notes bound the placeholders.
     Ledger,
     ChangeLog,
 }
@@ -119,7 +120,7 @@ impl Entries {
     pub(crate) fn insert(&mut self, entry: Arc<Entry>) {
         self.remove(&entry.id);
         let (key, age, bytes) = (group_of(&entry), age_of(&entry), self.bytes_of(&entry));
-        let is_pending = entry.is_pending();
+        let is_pending = entry.is_pending() || self.must_keep(&entry);
         self.all.insert(entry.id.clone(), entry);
         self.edit_group(&key, |group| {
             group.bytes += bytes;
@@ -153,9 +154,14 @@ impl Entries {
         }
     }
 
+    fn must_keep(&self, entry: &Entry) -> bool {
+        self.holder == Holder::Ledger
+            && (entry.is_pending() || entry.is_awaited || entry.is_placeholder)
+    }
+
     fn bytes_of(&self, entry: &Entry) -> usize {
         match self.holder {
-            Holder::Ledger if entry.is_pending() => 0,
+            Holder::Ledger if self.must_keep(entry) => 0,
             Holder::Ledger => size_of::<Entry>() + entry.bytes(),
             // The view has two bodies, and that of an edit has a copy.
             Holder::ChangeLog => {

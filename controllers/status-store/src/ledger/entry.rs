@@ -1,17 +1,16 @@
 //! One write of an object with its fields, or one snapshot.
 
 use std::cmp::Ordering;
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 
 use model::{
-    ApplierOwner, Author, Collection, FieldName, Millis, Operation, RefusalCode, RepoPath,
-    ResourceId, ServedType, TargetKey, Uid,
+    ApplierOwner, Author, Collection, FieldName, Millis, Operation, RepoPath, ResourceId,
+    ServedType, TargetKey, Uid,
 };
 use serde::{Deserialize, Serialize};
 
-use super::{Commit, FieldEdit, InGit, Live, ProposalState, Tracking};
-use crate::{Cause, Unwritten};
+use super::{Commit, FieldEdit, InGit, Live, ProposalState, Reported, Tracking};
+use crate::Cause;
 
 /// Identifies a change in every process. The changes of one object sort by their age.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,6 +59,12 @@ pub struct Entry {
     /// No applier reverts it before this wall time, unless Git changes its fields. Only the change log knows that.
     #[serde(skip)]
     pub kept_until: Option<Millis>,
+    /// Whether its ledger expects a field of it back from Git.
+    #[serde(skip)]
+    pub is_awaited: bool,
+    /// Whether it only follows the notes of its object, and is no change.
+    #[serde(skip)]
+    pub is_placeholder: bool,
 }
 
 /// What is reported to an editor beyond the results of her fields.
@@ -160,59 +165,9 @@ impl Entry {
             edit: None,
             revision: 0,
             kept_until: None,
+            is_awaited: false,
+            is_placeholder: false,
         }
-    }
-
-    /// Describes a lost edit that only its target's status has, such as one of an object that is not watched.
-    pub fn of_lost(target: &TargetKey, lost: &Unwritten, served: Arc<ServedType>) -> Option<Self> {
-        let operation = match lost.is_deletion {
-            true => Operation::Delete,
-            false => Operation::Update,
-        };
-        let object = lost.refusal.object.clone()?;
-        let mut hasher = DefaultHasher::new();
-        (&object, &lost.fields).hash(&mut hasher);
-        let id = EditId {
-            target: target.clone(),
-            subject: ChangeSubject::Object(object, operation),
-            resource_version: hasher.finish(),
-        };
-
-        let mut entry = Self {
-            resource_version: String::new(),
-            author: lost.author.clone(),
-            edit: Some(EditReport::default()),
-            ..Self::new(id, served, lost.since)
-        };
-        if !lost.fields.is_empty() {
-            let names = lost.fields.iter().map(|name| name.as_str().into());
-            entry.fields = names.map(FieldEdit::new).collect();
-        }
-        let cause = Arc::new(Cause::from(&lost.refusal));
-        for field in &mut entry.fields {
-            field.git = InGit::Refused(Arc::clone(&cause));
-            // An edit of an unwatched object counts as lost too, but may still be live.
-            if lost.refusal.code != RefusalCode::NotWatched {
-                field.live = Live::Reverted;
-            }
-        }
-        Some(entry)
-    }
-
-    /// Returns it as a comparison has found it: lost. That tells more than a field whose value is not known.
-    #[must_use]
-    pub fn as_lost(&self) -> Self {
-        let mut lost = self.clone();
-        for (field, known) in lost.fields.iter_mut().zip(&self.fields) {
-            let is_watched = known
-                .git
-                .cause()
-                .is_some_and(|it| !it.is(RefusalCode::NotWatched));
-            if is_watched && known.live == Live::Edited && !known.can_be_followed(self) {
-                field.live = Live::Reverted;
-            }
-        }
-        lost
     }
 
     /// Returns the names of its first fields; none for the whole object.
@@ -257,11 +212,12 @@ impl Entry {
         }
     }
 
-    /// Returns whether it waits for its push or a review, or the cluster has a value of it that Git refuses. Such an
-    /// entry does not expire.
+    /// Returns whether it waits for its push or a review, or the cluster has a value of it that Git refuses or a mark
+    /// holds back. Such an entry does not expire.
     pub(super) fn is_outstanding(&self) -> bool {
         self.fields.iter().any(|field| match &field.git {
             InGit::Pending(_) => true,
+            _ if field.reported == Some(Reported::Restores) => field.live == Live::Edited,
             InGit::Refused(_) => {
                 field.git.is_refused() && field.live == Live::Edited && field.can_be_followed(self)
             }
@@ -312,6 +268,7 @@ impl Entry {
                 *field = FieldEdit {
                     git: field.git.clone(),
                     live: field.live,
+                    reported: field.reported.clone(),
                     ..same.clone()
                 };
             }

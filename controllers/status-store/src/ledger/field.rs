@@ -8,7 +8,7 @@ use model::{CommitId, FieldName, FieldPath, ResourceId};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{ProposalState, ProposedCommit};
+use super::{ProposalState, ProposedCommit, Reported};
 use crate::Cause;
 
 /// The change of one field. A created or deleted object is one field with the empty path.
@@ -29,6 +29,8 @@ pub struct FieldEdit {
     pub live: Live,
     #[serde(default)]
     pub tracking: Tracking,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reported: Option<Reported>,
 }
 
 /// A path that is stored only as its digest.
@@ -142,6 +144,7 @@ impl FieldEdit {
             git: InGit::Pending(None),
             live: Live::Edited,
             tracking: Tracking::Followed,
+            reported: None,
         }
     }
 
@@ -239,6 +242,14 @@ impl Held {
             (Kept::Masked(Mask::Unknown), _) => None,
             (Kept::Masked(_), None) => Some(false),
             (Kept::Masked(_), Some(live)) => self.digest.as_ref()?.is(&digests.of(live)?),
+        }
+    }
+
+    /// Returns a copy that can only be compared. A later plan may find that the value is a secret.
+    pub(super) fn concealed(&self, digests: Digests<'_>) -> Self {
+        match &self.shown {
+            Kept::Value(value) => Self::masked(value, Mask::NotChecked, digests),
+            Kept::Absent | Kept::Masked(_) => self.clone(),
         }
     }
 

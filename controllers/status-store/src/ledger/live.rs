@@ -63,6 +63,19 @@ fn live_after(field: &FieldEdit, seen: Evidence) -> Live {
     }
 }
 
+impl Live {
+    /// Returns what the same write would have made of a field if a person, or else an applier, had sent it.
+    pub(super) fn as_written_by(self, is_by_person: bool) -> Self {
+        match (self, is_by_person) {
+            (Self::Reverted, true) => Self::Undone,
+            (Self::Overwritten, true) => Self::Replaced,
+            (Self::Undone, false) => Self::Reverted,
+            (Self::Replaced, false) => Self::Overwritten,
+            _ => self,
+        }
+    }
+}
+
 /// Returns the entries of an object, which come oldest first, that a write has reached for the first time.
 pub(super) fn after_write(
     entries: &[Arc<Entry>],
@@ -119,7 +132,15 @@ impl Later<'_> {
             // What happens to the new object says nothing about who has brought it back.
             (Some(Operation::Delete), Some(_)) if field.live != Live::Edited => None,
             (Some(Operation::Delete), state) => Some(self.of_existence(state.is_none())),
-            (_, None) if field.live == Live::Edited => return Live::Replaced,
+            (_, None) if field.live == Live::Edited => {
+                // An applier that replaces an object deletes it first.
+                let loses_edit = field.noted_as().is_some() && !self.write.is_by_person;
+                return if loses_edit {
+                    Live::Overwritten
+                } else {
+                    Live::Replaced
+                };
+            }
             (_, None) => None,
             (_, Some(state)) => self.of_field(field, state),
         };

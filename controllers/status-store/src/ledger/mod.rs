@@ -2,14 +2,17 @@
 //!
 //! The state machine of a branch writer owns it, and is its only writer. The [change log](crate::change_log) publishes
 //! its entries. [`entry`] and [`field`] have the types, [`live`] decides what later writes have done, [`result`] says
-//! where an edit is, [`entries`] bounds them, and [`stored`] encodes them for the next process.
+//! where an edit is, [`entries`] bounds them, and [`stored`] encodes them for the next process. [`notes`] and
+//! [`awaited`] answer the branch writer's questions about unwritten and about reverted edits.
 //!
-//! The ledger explains, and never permits a write: it may drop any entry.
+//! The ledger explains, and never permits a write: it may drop any entry that Git has refused or an applier has applied.
 
+mod awaited;
 mod entries;
 mod entry;
 mod field;
 mod live;
+mod notes;
 mod proposal;
 mod result;
 pub(crate) mod stored;
@@ -21,6 +24,8 @@ use std::sync::Arc;
 use model::keep_live::DigestKey;
 use model::{CommitId, GitBranchKey, Operation, ResourceId, TargetKey};
 
+use self::awaited::AwaitedFields;
+pub use self::awaited::Unreturned;
 pub(crate) use self::entries::{Entries, Holder};
 pub(crate) use self::entry::Stage;
 pub use self::entry::{ChangeSubject, EditId, EditReport, Entry};
@@ -28,6 +33,7 @@ pub use self::field::{
     Commit, Digests, FieldEdit, Held, InGit, Kept, Live, Mask, Rollout, Tracking,
 };
 pub use self::live::Write;
+pub use self::notes::{Fate, NotedField, Place, Reported};
 pub use self::proposal::{ProposalEvent, ProposalState, ProposedCommit};
 pub use self::result::{ChangeState, EditResult, Whereabouts};
 use crate::cause::is_unplaced;
@@ -36,6 +42,7 @@ use crate::cause::is_unplaced;
 #[derive(Debug, Clone)]
 pub struct Ledger {
     entries: Entries,
+    awaited: AwaitedFields,
     /// What the change log has not taken yet.
     updates: BTreeMap<EditId, Update>,
     key: Option<DigestKey>,
@@ -72,6 +79,7 @@ impl Default for Ledger {
     fn default() -> Self {
         Self {
             entries: Entries::new(Holder::Ledger),
+            awaited: AwaitedFields::default(),
             updates: BTreeMap::new(),
             key: None,
             proposed_on: None,
@@ -86,6 +94,10 @@ impl Ledger {
     /// Takes the key with which masked values are compared. Without one they are unknown.
     pub fn use_key(&mut self, key: DigestKey) {
         self.key = Some(key);
+    }
+
+    pub fn has_key(&self) -> bool {
+        self.key.is_some()
     }
 
     pub fn digests<'a>(&'a self, object: &'a ResourceId) -> Digests<'a> {
@@ -135,7 +147,7 @@ impl Ledger {
         let is_news = reported.stage() > known.stage() || known.stage() == Stage::Pending;
         match is_news {
             true => self.put(
-                reported.completed_by(known),
+                reported.completed_by(known).reported_as(known),
                 &[Topic::Reported, Topic::Progress],
             ),
             false => self.put(Entry::clone(known), &[Topic::Reported]),
@@ -162,7 +174,13 @@ impl Ledger {
             let known = self.entries.get(&entry.id).into_iter();
             let mut fields = known.flat_map(|known| &known.fields).zip(&entry.fields);
             let is_reverted = fields.any(|(before, after)| after.was_just_reverted(before));
+            if entry.fields.iter().any(|it| it.live == Live::Reverted) {
+                self.awaited.note_revert(&entry.id);
+            }
             self.put(entry, is_reverted.then_some(Topic::Reverted).as_slice());
+        }
+        if let Some(state) = write.state {
+            self.end_restores((write.target, write.object), state);
         }
     }
 
@@ -180,7 +198,8 @@ impl Ledger {
         let is_deletion = |it: &Arc<Entry>| it.id.operation() == Some(Operation::Delete);
         let first = entries.iter().rposition(is_deletion).map_or(0, |at| at + 1);
         for entry in entries.split_off(first) {
-            if !entry.is_pending() && entry.cause().is_some_and(|it| is_unplaced(&it.reason)) {
+            let has_no_place = entry.cause().is_some_and(|it| is_unplaced(&it.reason));
+            if has_no_place && !entry.is_pending() && !entry.is_placeholder {
                 let mut entry = Arc::unwrap_or_clone(entry);
                 for field in &mut entry.fields {
                     field.git = InGit::Committed(self.commit(id.clone()));
@@ -215,7 +234,7 @@ impl Ledger {
             commit.rollout = Some(rollout);
         }
         // The change log has published that already.
-        self.entries.insert(Arc::new(entry));
+        self.insert(entry);
         true
     }
 
@@ -296,28 +315,41 @@ impl Ledger {
         adopted.commits_mut().for_each(|commit| commit.tip = None);
         let Some(own) = self.entries.get(&earlier.id) else {
             // Another branch writer may still finish a pending one.
-            return self.entries.insert(Arc::new(adopted.interrupted()));
+            self.insert(adopted.interrupted());
+            return;
         };
         match adopted.stage() >= own.stage().max(Stage::Decided) {
-            true => self.put(adopted.completed_by(own), &[]),
-            false => self.put(Entry::clone(own).completed_by(&adopted), &[]),
+            true => self.put(adopted.completed_by(own).reported_as(own), &[]),
+            false => {
+                let own = Entry::clone(own).completed_by(&adopted);
+                self.put(own.reported_as(&adopted), &[]);
+            }
         }
     }
 
     fn put(&mut self, entry: Entry, topics: &[Topic]) {
         self.has_new_commits |= entry.edit.is_some() && entry.commit().is_some();
-        let entry = Arc::new(entry);
+        let entry = self.insert(entry);
+        if entry.is_placeholder {
+            return;
+        }
         let earlier = self.updates.remove(&entry.id).into_iter();
         let earlier = earlier.flat_map(|update| update.topics);
         let topics = earlier
             .filter(|topic| *topic != Topic::Ignored)
             .chain(topics.iter().copied());
         let update = Update {
-            entry: Arc::clone(&entry),
+            entry,
             topics: topics.collect(),
         };
-        self.updates.insert(entry.id.clone(), update);
-        self.entries.insert(entry);
+        self.updates.insert(update.entry.id.clone(), update);
+    }
+
+    fn insert(&mut self, mut entry: Entry) -> Arc<Entry> {
+        entry.is_awaited = self.awaited.has(&entry.id);
+        let entry = Arc::new(entry);
+        self.entries.insert(Arc::clone(&entry));
+        entry
     }
 }
 

@@ -4,15 +4,15 @@ use std::sync::Arc;
 
 use model::fields::Place;
 use model::{
-    ApplierOwner, Author, CommitId, FieldName, FieldPath, Millis, Operation, RepoPath, ResourceId,
-    ServedType, TargetKey,
+    ApplierOwner, Author, CommitId, FieldName, FieldPath, Millis, Operation, RefusalCode, RepoPath,
+    ResourceId, ServedType, TargetKey,
 };
 use serde::Deserialize;
 use serde_json::Value;
 
 use super::{
     ChangeSubject, Commit, EditId, EditReport, Entry, FieldEdit, Held, InGit, Kept, Live, Mask,
-    ProposedCommit, Rollout, Tracking,
+    ProposedCommit, Reported, Rollout, Tracking,
 };
 use crate::Cause;
 
@@ -63,6 +63,24 @@ enum StoredValue {
     Masked,
 }
 
+impl Entry {
+    /// Returns it with its lost fields reverted. Version 1 did not follow a masked value, so only the status has that.
+    #[must_use]
+    pub fn with_reverted_losses(&self) -> Self {
+        let mut entry = self.clone();
+        for field in entry.fields.iter_mut().filter(|it| it.is_lost()) {
+            let is_watched = field
+                .git
+                .cause()
+                .is_some_and(|it| !it.is(RefusalCode::NotWatched));
+            if is_watched && field.live == Live::Edited && field.new == Held::UNKNOWN {
+                field.live = Live::Reverted;
+            }
+        }
+        entry
+    }
+}
+
 pub(super) fn decode(text: &[u8]) -> Option<Entry> {
     let record = serde_json::from_slice::<Record>(text).ok();
     let record = record.filter(|it| it.version == 1)?;
@@ -103,17 +121,23 @@ impl Record {
         let values = self.edit.values.iter().find(|it| name.names(&it.field));
         let standing = self.standings.iter().find(|(field, _)| name.names(field));
         let has_others_values = values.is_none() && !self.edit.values.is_empty();
+        let live = match standing {
+            Some((_, live)) => *live,
+            None if self.is_reverted && self.standings.is_empty() => Live::Reverted,
+            None => Live::Edited,
+        };
+        // A view says so only while the target's status lists a loss of the object.
+        let was_followed = values.is_some_and(|it| !matches!(it.new, StoredValue::Masked));
+        let is_taken = matches!(live, Live::Reverted | Live::Replaced);
+        let may_be_lost = self.cause.is_some() && (is_taken || !was_followed);
         FieldEdit {
+            reported: may_be_lost.then_some(Reported::Lost),
             old: values.map_or(Held::UNKNOWN, |it| it.old.held()),
             new: values.map_or(Held::UNKNOWN, |it| it.new.held()),
             has_values: values.is_some(),
             place: values.and_then(|it| it.place),
             git: self.in_git(),
-            live: match standing {
-                Some((_, live)) => *live,
-                None if self.is_reverted && self.standings.is_empty() => Live::Reverted,
-                None => Live::Edited,
-            },
+            live,
             // Only the fields with values have decided the record's result.
             tracking: match has_others_values {
                 true => Tracking::Ignored,

@@ -15,7 +15,7 @@ use crate::restarts::ActorKey;
 /// How often a drain reads the views of the branch writers.
 const DRAIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const FINAL_PUSH_TIMEOUT: Duration = Duration::from_millis(writer::state::FINAL_PUSH_TIMEOUT);
-/// The drain leaves at most this fraction of the shutdown budget to the final push.
+/// The drain leaves at most this fraction of the shutdown budget to the last changes and the final push.
 const FINAL_PUSH_DIVISOR: u32 = 5;
 /// How long the last changes that the watches have read may wait for their authors and the journal.
 const LAST_CHANGES_TIMEOUT: Duration = Duration::from_secs(4);
@@ -78,7 +78,7 @@ impl Supervisor {
             is_blocked |= blocks_exit(view.drain, &view.journal, is_durable);
         }
         let budget = self.settings.shutdown_budget;
-        let reserved = FINAL_PUSH_TIMEOUT.min(budget / FINAL_PUSH_DIVISOR);
+        let reserved = (LAST_CHANGES_TIMEOUT + FINAL_PUSH_TIMEOUT).min(budget / FINAL_PUSH_DIVISOR);
         if !is_blocked || drain.started.elapsed() + reserved >= budget {
             drain.done = None;
         }

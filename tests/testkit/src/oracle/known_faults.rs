@@ -7,15 +7,13 @@ use super::record::Record;
 pub enum KnownFault {
     PipelineUndoesDeletion,
     UpgradeRefusesEdit,
-    ChartNoteNamesAgreeingField,
     ChartIsComparedOnlyOnceApplied,
 }
 
 impl KnownFault {
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 3] = [
         Self::PipelineUndoesDeletion,
         Self::UpgradeRefusesEdit,
-        Self::ChartNoteNamesAgreeingField,
         Self::ChartIsComparedOnlyOnceApplied,
     ];
 }

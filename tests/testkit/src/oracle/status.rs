@@ -140,11 +140,7 @@ fn is_true(record: &Record, rest: &Rest, listed: &Listed) -> bool {
         open.iter()
             .any(|key| key.field == EXISTS || is_about(field, key))
     };
-    let may_name_more = record.charted.contains(&listed.object)
-        && record.excuses(KnownFault::ChartNoteNamesAgreeingField);
-    !open.is_empty()
-        && (listed.fields.iter().all(differs)
-            || (may_name_more && listed.fields.iter().any(differs)))
+    !open.is_empty() && listed.fields.iter().all(differs)
 }
 
 /// A name may be masked with as many asterisks, and that of a list item ends with `.name` or `.value`.

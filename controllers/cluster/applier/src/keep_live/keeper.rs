@@ -82,6 +82,8 @@ impl Keeper {
     pub async fn restore(&mut self) {
         let (handle, host) = (self.handle.clone(), Arc::clone(&self.host));
         let saver = Saver::restore(handle, host, self.store.clone()).await;
+        let earlier_rows = self.handle.state().protections.earlier_rows();
+        self.log.add_missing(earlier_rows);
         self.saver.spawn(saver.run(self.stop_saver.clone()));
     }
 

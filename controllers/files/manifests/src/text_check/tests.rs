@@ -41,11 +41,13 @@ fn a_masked_path_still_matches_its_field() {
             "{checked}"
         );
         assert_eq!(checked, unchecked);
-        assert!(field.overlaps_text(&checked));
-        assert!(
-            !FieldPath::of_keys(&["metadata", "labels", "another-long-name"])
-                .overlaps_text(&checked)
-        );
+        let name = model::FieldName::from(checked);
+        assert!(name.overlaps(&field));
+        assert!(!name.overlaps(&FieldPath::of_keys(&[
+            "metadata",
+            "labels",
+            "another-long-name"
+        ])));
     }
 }
 

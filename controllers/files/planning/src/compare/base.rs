@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::observation::Inventory;
-use model::{ApplierOwner, CommitId, FieldPath, Leftover, Refusal, RefusalCode, ResourceId};
+use model::{
+    ApplierOwner, CommitId, FieldName, FieldPath, Leftover, Refusal, RefusalCode, ResourceId,
+};
 use serde::{Deserialize, Serialize};
 
 /// How a snapshot of a shared folder is compared with Git.
@@ -20,7 +22,7 @@ pub struct SnapshotBase {
     pub leftovers: Vec<Leftover>,
     /// The fields that are reported because Git may be right. They are not written. No fields stand for all.
     #[serde(default)]
-    pub conflicts: Vec<(ResourceId, Vec<String>)>,
+    pub conflicts: Vec<(ResourceId, Vec<FieldName>)>,
     /// Commits that an applier may have applied on its own. An object that one of them lacks is not swept.
     pub applied: Vec<CommitId>,
     /// The appliers that apply every field of known commits. Another one's object may lack fields without a report.
@@ -37,9 +39,9 @@ pub struct SnapshotBase {
     pub unlisted: model::applier::Unlisted,
     #[serde(default)]
     pub writable: Writable,
-    /// The refused edits that it tries again, each with its fields in their display form. None stands for all.
+    /// The refused edits that it tries again, each with its fields. None stands for all.
     #[serde(default)]
-    pub retried: Vec<(ResourceId, Vec<String>)>,
+    pub retried: Vec<(ResourceId, Vec<FieldName>)>,
 }
 
 /// The objects that a snapshot has a reason to write. It only compares the others.
@@ -71,11 +73,11 @@ impl Writable {
 impl SnapshotBase {
     /// Returns whether the snapshot has a reason to write an object that differs in these fields.
     pub fn may_write(&self, id: &ResourceId, fields: &[String]) -> bool {
-        let covers = |refused: &[String]| {
+        let covers = |refused: &[FieldName]| {
             let is_refused = |field: &String| {
-                refused
-                    .iter()
-                    .any(|known| is_within(field, known) || is_within(known, field))
+                refused.iter().any(|known| {
+                    is_within(field, known.as_str()) || is_within(known.as_str(), field)
+                })
             };
             refused.is_empty() || fields.iter().all(is_refused)
         };
@@ -88,9 +90,9 @@ impl SnapshotBase {
 
     /// Returns whether a field is reported as a conflict or a leftover, so that no snapshot writes it.
     pub fn is_reported(&self, id: &ResourceId, field: &FieldPath) -> bool {
-        let names_it = |(of, names): &(ResourceId, Vec<String>)| {
+        let names_it = |(of, names): &(ResourceId, Vec<FieldName>)| {
             let names_only_some = names.is_empty() || names.len() >= crate::status::NAMED_FIELDS;
-            of == id && (names_only_some || names.iter().any(|name| field.may_be_named(name)))
+            of == id && (names_only_some || names.iter().any(|name| name.may_name(field)))
         };
         self.conflicts.iter().any(names_it)
             || crate::conflicts::is_marked(&self.leftovers, id, field)

@@ -82,7 +82,7 @@ pub trait Git {
 pub fn is_marked(marks: &[Leftover], id: &ResourceId, field: &FieldPath) -> bool {
     marks
         .iter()
-        .any(|mark| mark.object == *id && field.overlaps_text(&mark.field))
+        .any(|mark| mark.object == *id && mark.field.overlaps(field))
 }
 
 /// The commits of others since a base commit.

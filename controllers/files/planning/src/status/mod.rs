@@ -14,15 +14,15 @@ mod tests;
 mod trial;
 mod verdict;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use manifests::plan::{EncryptionContext, RenderedFolder};
 use manifests::{Folder, Policy};
 use model::observation::Inventory;
 use model::{
-    ApplierOwner, CommitId, DesiredObject, FileTree, Leftover, ReadError, Refusal, RefusalCode,
-    ResourceId, Selector,
+    ApplierOwner, CommitId, DesiredObject, FieldName, FileTree, Leftover, ReadError, Refusal,
+    RefusalCode, ResourceId, Selector,
 };
 use serde::{Deserialize, Serialize};
 
@@ -43,8 +43,12 @@ pub struct Subject {
     /// The selector of its watch. A document that it does not match has no object to compare with.
     pub selector: Selector,
     pub notes: Vec<Note>,
-    /// The state of the object when each field got its note, if this process saw that. The empty name is the object.
-    pub noted_states: BTreeMap<String, Arc<DesiredObject>>,
+    /// Whether its applier has written it since its last note.
+    pub is_applied_since_note: bool,
+    /// Whether it has changed since the last comparison, which left a note about all of it.
+    pub is_changed_since_note: bool,
+    /// Whether an editor has put an autoscaler's replica count back. She stays its manager.
+    pub has_restored_count: bool,
     /// What the last comparison found that Git has removed.
     pub leftovers: Vec<Leftover>,
     /// Whether the last comparison found a document. `None` before the first.
@@ -60,8 +64,8 @@ pub struct Subject {
 pub struct Note {
     pub code: RefusalCode,
     pub is_deletion: bool,
-    /// In their display form. Empty for the whole object.
-    pub fields: Vec<String>,
+    /// Empty for the whole object.
+    pub fields: Vec<FieldName>,
 }
 
 /// What is known to be applied to the cluster.
@@ -85,10 +89,12 @@ pub struct AppliedBy {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Finding {
     pub id: ResourceId,
-    /// One for each of its notes, in their order.
+    /// What is left of each of its notes, in their order.
     pub notes: Vec<NoteResult>,
+    /// The fields of its notes that its document has by now.
+    pub agreeing: Vec<FieldName>,
     /// The differences without a note, each with the names of its fields.
-    pub reports: Vec<(Refusal, Vec<String>)>,
+    pub reports: Vec<(Refusal, Vec<FieldName>)>,
     /// Whether the last reports stand, because its build cannot be read. They keep snapshots from undoing a commit.
     pub keeps_reports: bool,
     /// The differences that Git has removed.
@@ -103,14 +109,8 @@ pub struct Finding {
     pub needs_plan: bool,
 }
 
-/// What has become of a note. An empty list of fields stands for the whole object.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct NoteResult {
-    /// `None` if the note has ended.
-    pub differing: Option<Vec<String>>,
-    /// The fields that somebody other than an editor has changed again.
-    pub reverted: Option<Vec<String>>,
-}
+/// The fields of a note that still differ, or `None` if it has ended. An empty list stands for the whole object.
+pub type NoteResult = Option<Vec<FieldName>>;
 
 /// Why an object is neither known to agree nor reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,10 +1,11 @@
 //! Decides what is left of each note: the fields and the reason that an unwritten edit has left in the record.
 //!
-//! A note ends when its field agrees with Git or changes again. One with the code `NotApplied` is different: its edit
-//! is in Git, and the applier has reverted it anyway. So the applier owning the field does not end that one.
+//! A note ends here when its field agrees with Git. What later writes have done to it is the ledger's to say.
+//! One with the code `NotApplied` is different: its edit is in Git, and the applier has reverted it anyway. So the applier
+//! owning the field does not end that one.
 
-use model::fields::{Ownership, diff};
-use model::{DesiredObject, FieldPath, RefusalCode};
+use model::fields::Ownership;
+use model::{DesiredObject, FieldName, FieldPath, RefusalCode};
 
 use super::sides::{Case, Fields, Sides};
 use super::{NAMED_FIELDS, Note, NoteResult};
@@ -14,6 +15,7 @@ use crate::compare::evidence::Evidence;
 pub(super) struct Notes<'a> {
     sides: &'a Sides<'a>,
     explained: Vec<FieldPath>,
+    pub(super) agreeing: Vec<FieldName>,
     pub(super) needs_plan: bool,
 }
 
@@ -22,6 +24,7 @@ impl<'a> Notes<'a> {
         Self {
             sides,
             explained: Vec::new(),
+            agreeing: Vec::new(),
             needs_plan: false,
         }
     }
@@ -30,10 +33,10 @@ impl<'a> Notes<'a> {
         self.explained.contains(field)
     }
 
-    /// `name` gives the display form of a field for a note that names none yet.
-    pub(super) fn weigh_all(&mut self, name: impl Fn(&FieldPath) -> String) -> Vec<NoteResult> {
+    /// `name` gives the name of a field for a note that names none yet.
+    pub(super) fn weigh_all(&mut self, name: impl Fn(&FieldPath) -> FieldName) -> Vec<NoteResult> {
         let notes = &self.sides.subject.notes;
-        let mut results = vec![NoteResult::default(); notes.len()];
+        let mut results = vec![None; notes.len()];
         // A note about the whole object gets what the others do not explain.
         let (whole, named): (Vec<_>, Vec<_>) =
             (0..notes.len()).partition(|at| notes[*at].fields.is_empty());
@@ -43,28 +46,22 @@ impl<'a> Notes<'a> {
         results
     }
 
-    fn weigh(&mut self, note: &Note, name: impl Fn(&FieldPath) -> String) -> NoteResult {
+    fn weigh(&mut self, note: &Note, name: impl Fn(&FieldPath) -> FieldName) -> NoteResult {
         let sides = self.sides;
         match (&sides.case, sides.subject.live.as_deref()) {
-            // The object is excluded, or agrees with the base of the pull request. The default result ends a note.
-            (Case::Settled, _) => NoteResult::default(),
+            // The object is excluded, or agrees with the base of the pull request.
+            (Case::Settled, _) => None,
             // The build has been repaired.
-            (Case::Both(_), _) if note.code == RefusalCode::BuildFailed => NoteResult::default(),
+            (Case::Both(_), _) if note.code == RefusalCode::BuildFailed => None,
             // Another target has taken it.
             (_, Some(live))
                 if note.code == RefusalCode::AmbiguousTarget && live.other_applier().is_some() =>
             {
-                NoteResult::default()
+                None
             }
-            // The deleted object is back. In a result, an empty list of fields stands for the whole object.
-            (_, Some(_)) if note.is_deletion => NoteResult {
-                differing: None,
-                reverted: Some(Vec::new()),
-            },
-            (case, None) => NoteResult {
-                differing: (note.is_deletion && keeps_deletion(case, note)).then(Vec::new),
-                reverted: None,
-            },
+            // The deleted object is back.
+            (_, Some(_)) if note.is_deletion => None,
+            (case, None) => (note.is_deletion && keeps_deletion(case, note)).then(Vec::new),
             (Case::Both(fields), Some(live)) if note.fields.is_empty() => {
                 self.weigh_whole(note, fields, live, name)
             }
@@ -75,17 +72,17 @@ impl<'a> Notes<'a> {
 
     fn weigh_named(&mut self, note: &Note, live: &DesiredObject) -> NoteResult {
         let owners = live.ownership();
-        let (reverted, mut differing): (Vec<_>, Vec<_>) = (note.fields.iter().cloned())
-            .partition(|name| self.has_changed_again(name, live, &owners));
+        let mut differing = note.fields.clone();
 
         if let Case::Both(fields) = &self.sides.case {
             let open = open_fields(fields, note, &owners);
-            differing.retain(|name| open.iter().any(|field| field.may_be_named(name)));
+            let agrees = |name: &mut FieldName| !open.iter().any(|field| name.may_name(field));
+            self.agreeing.extend(differing.extract_if(.., agrees));
 
             // A note names at most `NAMED_FIELDS`, so a full one also explains the fields that had no room.
             let names_only_some = note.fields.len() >= NAMED_FIELDS && !differing.is_empty();
             let is_named = |field: &&FieldPath| {
-                names_only_some || differing.iter().any(|name| field.may_be_named(name))
+                names_only_some || differing.iter().any(|name| name.may_name(field))
             };
             self.explained
                 .extend(open.into_iter().filter(is_named).cloned());
@@ -93,16 +90,12 @@ impl<'a> Notes<'a> {
             // The applier owns a value once its own source has it.
             differing.retain(|name| {
                 note.code == RefusalCode::NotApplied
-                    || !(owners.applier_lists_text(name)
+                    || !(owners.applier_lists_named(name)
                         || self.is_applied_without(name, live, &owners))
             });
         }
 
-        let unless_empty = |names: Vec<String>| Some(names).filter(|names| !names.is_empty());
-        NoteResult {
-            differing: unless_empty(differing),
-            reverted: unless_empty(reverted),
-        }
+        Some(differing).filter(|names| !names.is_empty())
     }
 
     /// Such a note is about whatever an editor may have changed, and gets the names of those fields.
@@ -111,7 +104,7 @@ impl<'a> Notes<'a> {
         note: &Note,
         fields: &Fields,
         live: &DesiredObject,
-        name: impl Fn(&FieldPath) -> String,
+        name: impl Fn(&FieldPath) -> FieldName,
     ) -> NoteResult {
         let owners = live.ownership();
         let is_automatic = |field: &FieldPath| {
@@ -127,45 +120,27 @@ impl<'a> Notes<'a> {
         });
 
         self.explained.extend(open.iter().copied().cloned());
-        NoteResult {
-            differing: (!open.is_empty()).then(|| super::reports::names(open, name)),
-            reverted: None,
-        }
+        (!open.is_empty()).then(|| super::reports::names(open, name))
     }
 
     /// Keeps a note about a whole object that has no document to compare with, such as the output of a chart. If the
     /// object has changed since, only a plan can tell whether the note still applies.
     fn weigh_undocumented(&mut self, live: &DesiredObject) -> NoteResult {
-        // The empty name is the whole object.
-        let noted = self.sides.subject.noted_states.get("");
-        self.needs_plan |=
-            live.applier().is_some() && noted.is_some_and(|noted| noted.digest() != live.digest());
-        NoteResult {
-            differing: Some(Vec::new()),
-            reverted: None,
-        }
+        self.needs_plan |= live.applier().is_some() && self.sides.subject.is_changed_since_note;
+        Some(Vec::new())
     }
 
     /// Returns whether the applier has written the object since the note, and the field is still gone.
-    fn is_applied_without(&self, name: &str, live: &DesiredObject, owners: &Ownership) -> bool {
-        let noted = self.sides.subject.noted_states.get(name);
-        noted.is_some_and(|noted| noted.applied_at() != live.applied_at())
+    fn is_applied_without(
+        &self,
+        name: &FieldName,
+        live: &DesiredObject,
+        owners: &Ownership,
+    ) -> bool {
+        self.sides.subject.is_applied_since_note
             && !super::charts::unapplied_values(live, owners)
                 .iter()
-                .any(|field| field.overlaps_text(name))
-    }
-
-    /// Returns whether the field has changed since its note. That is a revert, because an editor's later change has
-    /// already replaced the note in the branch writer.
-    fn has_changed_again(&self, name: &str, live: &DesiredObject, owners: &Ownership) -> bool {
-        let Some(noted) = self.sides.subject.noted_states.get(name) else {
-            return false;
-        };
-        let [then, now] = [noted, live].map(DesiredObject::value_with_withheld);
-        let changed = diff(&then, &now, &[owners]);
-        // A new order of a list replaces no value of its items.
-        changed.fields.iter().any(|field| field.overlaps_text(name))
-            || changed.reordered.iter().any(|it| it.to_string() == name)
+                .any(|field| name.overlaps(field))
     }
 }
 

@@ -6,7 +6,7 @@ use manifests::Policy;
 use manifests::text_check::mask_unchecked;
 use model::capture::unknown_editor;
 use model::fields::cut_secrets;
-use model::{DesiredObject, FieldPath, Refusal, RefusalCode, ResourceId};
+use model::{DesiredObject, FieldName, FieldPath, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
 use super::NAMED_FIELDS;
@@ -30,8 +30,8 @@ pub(super) enum Cause {
 pub(super) fn of(
     id: &ResourceId,
     differing: BTreeMap<Cause, Vec<FieldPath>>,
-    name: impl Fn(&FieldPath) -> String,
-) -> Vec<(Refusal, Vec<String>)> {
+    name: impl Fn(&FieldPath) -> FieldName,
+) -> Vec<(Refusal, Vec<FieldName>)> {
     let mut reports = BTreeMap::<_, (_, Vec<_>)>::new();
     for (cause, fields) in differing {
         let report = cause.refusal(id, fields == [FieldPath::default()]);
@@ -73,8 +73,8 @@ impl Cause {
 
 pub(super) fn names<'f>(
     fields: impl IntoIterator<Item = &'f FieldPath>,
-    name: impl Fn(&FieldPath) -> String,
-) -> Vec<String> {
+    name: impl Fn(&FieldPath) -> FieldName,
+) -> Vec<FieldName> {
     let mut names = Vec::new();
     for name in fields.into_iter().map(name) {
         if !name.is_empty() && !names.contains(&name) && names.len() < NAMED_FIELDS {
@@ -84,13 +84,13 @@ pub(super) fn names<'f>(
     names
 }
 
-/// Returns the display form of a field. A name that Git does not have may be a secret that the applier has filled in.
+/// Returns the name of a field. A name that Git does not have may be a secret that the applier has filled in.
 pub(super) fn name(
     field: &FieldPath,
     document: &Value,
     live: &DesiredObject,
     policy: &Policy,
-) -> String {
+) -> FieldName {
     let mut field = field.clone();
     if live.is_sensitive() {
         let fields = std::slice::from_mut(&mut field);
@@ -104,5 +104,5 @@ pub(super) fn name(
     if substitutes && field.get(document).is_none() {
         mask_unchecked(&mut name);
     }
-    name
+    name.into()
 }

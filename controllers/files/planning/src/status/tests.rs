@@ -20,8 +20,6 @@ struct Case {
     /// The same at the applied commit, if that is not the tip.
     applied: Option<Value>,
     notes: Vec<Note>,
-    /// The live entries when the notes were left, if they have changed.
-    noted: Vec<(&'static str, &'static str, &'static str)>,
     is_skipped: bool,
 }
 
@@ -58,7 +56,7 @@ fn note(code: RefusalCode, key: &str) -> Note {
     Note {
         code,
         is_deletion: false,
-        fields: vec![format!(".data.{key}")],
+        fields: vec![format!(".data.{key}").into()],
     }
 }
 
@@ -102,8 +100,6 @@ impl Case {
         });
         policy.sharing = Some(Sharing::default());
 
-        let noted = self.object(&self.noted, &policy.capture);
-        let names = self.notes.iter().flat_map(|note| &note.fields);
         let subjects = [Subject {
             id: ResourceId {
                 type_id: served().type_id.clone(),
@@ -114,9 +110,9 @@ impl Case {
             kind: "ConfigMap".to_owned(),
             selector: Selector::everything(),
             notes: self.notes.clone(),
-            noted_states: names
-                .filter_map(|name| Some((name.clone(), noted.clone()?)))
-                .collect(),
+            is_applied_since_note: false,
+            is_changed_since_note: false,
+            has_restored_count: false,
             leftovers: Vec::new(),
             had_document: Some(true),
             is_newer_than_git: false,
@@ -169,10 +165,13 @@ impl Case {
     /// Returns each report with its fields, or else why the result is unknown.
     fn verdict(&self) -> String {
         let finding = self.finding();
-        let reports = finding
-            .reports
-            .iter()
-            .map(|(refusal, fields)| format!("{} {}", refusal.code, fields.join(" ")));
+        let reports = finding.reports.iter().map(|(refusal, fields)| {
+            format!(
+                "{} {}",
+                refusal.code,
+                Vec::from_iter(fields.iter().map(ToString::to_string)).join(" ")
+            )
+        });
         let all = reports.chain(finding.unknown.map(|why| format!("{why:?}")));
         all.collect::<Vec<_>>().join(", ").trim().to_owned()
     }
@@ -276,32 +275,23 @@ fn a_skipped_object_is_unknown_unless_a_person_has_set_the_value() {
 }
 
 #[test]
-fn each_note_explains_its_field_until_that_agrees_or_changes_again() {
-    let edited = vec![("a", "mine", KUBECTL), ("b", "mine", KUBECTL)];
+fn each_note_explains_its_field_until_that_agrees() {
     let mut case = Case {
-        live: edited.clone(),
+        live: vec![("a", "mine", KUBECTL), ("b", "mine", KUBECTL)],
         tip: json!({"a": "git", "b": "git"}),
         notes: vec![
             note(RefusalCode::PasswordWithheld, "a"),
             note(RefusalCode::DocumentChanged, "b"),
         ],
-        noted: edited,
         ..Case::default()
     };
-    let named = |key: &str| Some(vec![format!(".data.{key}")]);
-    let stays = |key| NoteResult {
-        differing: named(key),
-        reverted: None,
-    };
+    let stays = |key: &str| Some(vec![format!(".data.{key}").into()]);
     assert_eq!(case.finding().notes, [stays("a"), stays("b")]);
     assert_eq!(case.verdict(), "");
 
     case.tip["b"] = json!("mine");
     case.live[0] = ("a", "git", FLUX);
-    let reverted = NoteResult {
-        differing: None,
-        reverted: named("a"),
-    };
-    assert_eq!(case.finding().notes, [reverted, NoteResult::default()]);
+    assert_eq!(case.finding().notes, [None, None]);
+    assert_eq!(case.finding().agreeing, [".data.a", ".data.b"]);
     assert_eq!(case.verdict(), "");
 }

@@ -30,12 +30,12 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
     let (subject, live) = (sides.subject, sides.subject.live.as_deref());
     let name = |field: &FieldPath| match (&sides.case, live) {
         (Case::Both(fields), Some(live)) => reports::name(field, &fields.document, live, policy),
-        _ => String::new(),
+        _ => model::FieldName::WHOLE,
     };
 
     let mut notes = Notes::of(sides);
     let mut results = notes.weigh_all(name);
-    let has_note = results.iter().any(|result| result.differing.is_some());
+    let has_note = results.iter().any(Option::is_some);
 
     let rows = match (&sides.case, live) {
         (Case::Both(fields), Some(live)) => rows_of_fields(sides, fields, live, &notes, policy),
@@ -81,7 +81,7 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
             .iter_mut()
             .zip(&subject.notes)
             .filter(|(_, note)| note.code == RefusalCode::GitMayBeAhead);
-        doubts.for_each(|(result, _)| result.differing = None);
+        doubts.for_each(|(result, _)| *result = None);
     }
 
     let leftover = |field: &FieldPath| {
@@ -92,6 +92,7 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
     Finding {
         id: subject.id.clone(),
         notes: results,
+        agreeing: notes.agreeing,
         leftovers: match sides.case {
             // Nothing shows that they have ended.
             Case::Uncomparable | Case::Unreadable if live.is_some() => subject.leftovers.clone(),
@@ -179,8 +180,13 @@ fn rows_of_fields(
         owners: live.ownership(),
         policy,
     };
+    let is_autoscalers = |field: &FieldPath| {
+        sides.subject.has_restored_count
+            && *field == FieldPath::of_keys(&["spec", "replicas"])
+            && field.get(&fields.document).is_none()
+    };
     let differing = (fields.differing.iter())
-        .filter(|(field, _)| !notes.explain(field))
+        .filter(|(field, _)| !notes.explain(field) && !is_autoscalers(field))
         .map(|(field, evidence)| (field.clone(), object.row(field, evidence)));
 
     // Without an applier, only a write of the object suggests that a new encrypted value has arrived.
@@ -302,6 +308,6 @@ impl Object<'_> {
         let mut known = self.sides.subject.leftovers.iter();
         at_base.is_some()
             || self.owners.applier_lists(field)
-            || known.any(|left| field.overlaps_text(&left.field))
+            || known.any(|left| left.field.overlaps(field))
     }
 }

@@ -69,9 +69,10 @@ impl BranchState {
     pub(crate) fn shared_view(&self, target: &TargetKey) -> Option<SharedView> {
         let (view, state) = (self.applies.shared_view(target)?, self.targets.get(target)?);
         let awaits_applier = !state.has_no_applier() && state.comparisons.is_waiting_for_apply();
+        let awaits_edit = !state.has_no_applier() && self.ledger.has_reverted(target);
         Some(SharedView {
             has_had_folder: state.has_had_folder,
-            is_git_ahead: view.is_git_ahead || awaits_applier,
+            is_git_ahead: view.is_git_ahead || awaits_applier || awaits_edit,
             ..view
         })
     }

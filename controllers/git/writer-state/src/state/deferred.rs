@@ -156,7 +156,7 @@ impl BranchState {
     /// Queues edits that have waited outside of the queue.
     pub(super) fn queue_again(&mut self, mut draft: Draft) {
         draft.id = self.writes.new_id();
-        self.applies.record_deferred(&draft);
+        self.await_deferred(&draft);
         self.writes.drafts.push_back(Arc::new(draft));
     }
 

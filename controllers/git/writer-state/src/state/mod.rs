@@ -11,6 +11,7 @@
 
 mod accessors;
 mod applies;
+mod awaited;
 mod changes;
 mod comparison;
 mod controller_owned;
@@ -290,7 +291,7 @@ impl BranchState {
                 .take_occurrences()
                 .map(|it| Effect::Announce(Box::new(it))),
         );
-        self.update_ledger(arrivals);
+        self.update_ledger(now, arrivals);
         self.compare_decided();
         for (_, target) in self.targets.all_mut() {
             target.compare_applied_if_due(now.monotonic);
@@ -500,6 +501,7 @@ impl BranchState {
                     state.overrides.note_observation(&observation);
                 }
                 let requests = self.applies.take_observation(now, &target, *observation);
+                self.report_unreturned(now, &target);
                 self.carry_out(now, requests);
             }
             BranchMessage::PushNotice => {

@@ -3,14 +3,15 @@
 use std::sync::Arc;
 
 use manifests::PruneMode;
-use model::{Change, Delivery, Now, RefusalCode};
-use status_store::UnwrittenKind;
+use model::{Change, Delivery, FieldName, Now, RefusalCode};
+use status_store::{Unwritten, UnwrittenKind};
 
 use super::BranchState;
 use super::applies::{Classified, fields_of};
 use super::changes::Outcome;
 use super::unwritten::entries;
 use crate::effect::Occurrence;
+use crate::message::Accepted;
 
 impl BranchState {
     /// Reports a change whose object was paused before or after it.
@@ -42,14 +43,33 @@ impl BranchState {
             });
         }
 
+        let outcome = Outcome::refused(&entry.refusal);
+        let prune = self.targets.config(key).map(|it| it.prune);
+        if !(entry.is_deletion && prune == Some(PruneMode::Never)) {
+            self.add_paused_note(&change.accepted, entry);
+        }
         // A replay marks the fields again, in case the status has not got them.
-        self.settle_later(change.accepted.number, &Outcome::refused(&entry.refusal));
+        self.settle_later(change.accepted.number, &outcome);
+        // Only a plan shows whether the replaced values came from Git, and which marks are still needed.
         if let Some(target) = self.targets.get_mut(key) {
-            let is_kept = entry.is_deletion && target.config.prune == PruneMode::Never;
-            let has_values = !fields_of(&delivery.change).is_empty();
-            target.note_change(delivery, (has_values && !is_kept).then_some(entry));
-            // Only a plan shows whether the replaced values came from Git, and which marks are still needed.
             target.request_snapshot_of(id);
+        }
+    }
+
+    /// A field that is put back as it was before the pause has nothing to report.
+    fn add_paused_note(&mut self, change: &Accepted, mut note: Unwritten) {
+        let (delivery, version) = (&change.delivery, self.recorded_version(change));
+        let restored = match self.targets.get_mut(&delivery.target).zip(version) {
+            Some((target, own)) => {
+                target.end_restored(&mut self.ledger, (delivery, &own), |_| true)
+            }
+            None => Vec::new(),
+        };
+        if fields_of(&delivery.change).len() > restored.len() {
+            let is_restored =
+                |name: &FieldName| name.path().is_some_and(|it| restored.contains(it));
+            note.fields.retain(|name| !is_restored(name));
+            self.add_note_of(change, note);
         }
     }
 
@@ -63,11 +83,9 @@ impl BranchState {
             model::fields::cut_secrets(&mut fields, object.served(), &object.value().into());
         }
 
-        let mut names = Vec::from_iter(fields.iter().map(ToString::to_string));
-        if may_name_secrets {
-            names
-                .iter_mut()
-                .for_each(manifests::text_check::mask_unchecked);
+        let mut names = Vec::from_iter(fields.iter().map(FieldName::from));
+        for name in names.iter_mut().filter(|_| may_name_secrets) {
+            name.mask(manifests::text_check::mask_unchecked);
         }
         let next = self.writes.next_id();
         if let Some(paused) = self.applies.paused_fields(&delivery.target) {

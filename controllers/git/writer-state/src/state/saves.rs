@@ -189,6 +189,13 @@ impl Saves {
         }
     }
 
+    /// Takes back the failure of a write's saves, if it is exactly this one.
+    pub(super) fn excuse(&mut self, write: WriteId, failure: &str) {
+        for save in self.writing.values_mut().filter(|it| it.write == write) {
+            save.failure.take_if(|own| own == failure);
+        }
+    }
+
     /// Returns the status of every save. `push_error` is the message of the last attempt, if that failed.
     pub(super) fn statuses(&self, push_error: Option<&str>) -> SaveStatuses {
         let pushing = || SaveStatus::WaitingForPush {

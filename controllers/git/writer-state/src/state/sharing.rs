@@ -1,14 +1,17 @@
 //! Carries out the decisions of [`applies`](super::applies) about shared folders.
 
+use std::ops::RangeInclusive;
+
 use model::{Change, CommitId, Now, TargetKey, Writer};
-use status_store::IntakeState;
+use status_store::{IntakeState, Unwritten};
 
 use super::applies::{BranchFacts, Classified, Decision, Released, Requests};
 use super::changes::Outcome;
 use super::unwritten::entries;
 use super::{BranchState, CycleState, WriteId};
 use crate::effect::Occurrence;
-use crate::message::TargetConfig;
+use crate::journal::Numbers;
+use crate::message::{Accepted, TargetConfig};
 
 impl BranchState {
     /// Does whatever has become possible. Called at the end of every step.
@@ -51,6 +54,8 @@ impl BranchState {
     pub(super) fn end_coordination(&mut self, now: Now, target: &TargetKey) {
         self.release_parked(now, Some(target));
         self.applies.remove_target(self.step_time.monotonic, target);
+        self.ledger.stop_awaiting_all(Some(target));
+        self.ledger.drop_placeholders(target);
     }
 
     /// Takes the changes and snapshots that have stopped waiting, and all those of a `leaving` target.
@@ -96,6 +101,11 @@ impl BranchState {
             target.request_snapshot_of(id);
         }
 
+        // A removal that is withheld may be a person's, and gets its own report.
+        let is_by_person = matches!(decision, Decision::Write) || change.withheld.is_some();
+        self.changes
+            .note_writer(change.accepted.number, is_by_person);
+
         match decision {
             Decision::Write => return self.take_edit(now, change),
             Decision::Withhold { is_overwrite } => {
@@ -129,11 +139,30 @@ impl BranchState {
         let outcome = withheld
             .as_ref()
             .map_or(unreported, |it| Outcome::refused(&it.refusal));
+        let prune = self.targets.config(key).map(|it| it.prune);
+        let is_kept = |it: &Unwritten| it.is_deletion && prune == Some(manifests::PruneMode::Never);
+        if let Some(entry) = withheld.filter(|it| !is_kept(it)) {
+            self.add_note_of(&change.accepted, entry);
+        }
         self.settle_unwritten(&change.accepted, &outcome);
-        if let Some((target, entry)) = self.targets.get_mut(key).zip(withheld)
-            && !(entry.is_deletion && target.config.prune == manifests::PruneMode::Never)
-        {
-            target.note_change(delivery, Some(entry));
+    }
+
+    /// Returns the resourceVersion of a change that has no outcome yet, once the ledger has its entry.
+    pub(super) fn recorded_version(&mut self, change: &Accepted) -> Option<RangeInclusive<u64>> {
+        self.record_reports();
+        let mut versions = self.changes.versions(&Numbers::one(change.number));
+        versions.remove(change.delivery.object_id())
+    }
+
+    /// Adds the note of a change that is about to get its outcome without a plan.
+    pub(super) fn add_note_of(&mut self, change: &Accepted, note: Unwritten) {
+        let (delivery, version) = (&change.delivery, self.recorded_version(change));
+        match (self.targets.get_mut(&delivery.target), version) {
+            (Some(target), Some(version)) => {
+                target.add_note_of(&mut self.ledger, (delivery, &version), note);
+            }
+            (Some(target), None) => target.add_note(note),
+            (None, _) => {}
         }
     }
 
@@ -151,12 +180,16 @@ impl BranchState {
             && let Some(refusal) = target.refusal_of_writer(&delivery)
         {
             let outcome = Outcome::refused(&refusal);
-            // The entry ends when the applier reverts the change. The Event stays.
-            if target.note_unlisted(now, &delivery, refusal.clone()) {
-                self.applies.announce(Occurrence::Refused {
-                    target: delivery.target.clone(),
-                    refusal,
-                });
+            // One Event stands for all writes, so that a busy controller causes no flood. It stays when the entry ends.
+            let has_reason = |known: &Unwritten| known.refusal.code == refusal.code;
+            let was_reported = target.record.has(delivery.object_id(), has_reason);
+            if let Some(note) = target.note_for_unlisted(now, &delivery, refusal.clone()) {
+                self.add_note_of(&change.accepted, note);
+                if !was_reported {
+                    let target = delivery.target.clone();
+                    self.applies
+                        .announce(Occurrence::Refused { target, refusal });
+                }
             }
             self.close_window_of(now, &delivery);
             return self.settle_unwritten(&change.accepted, &outcome);
@@ -165,8 +198,7 @@ impl BranchState {
             // The window that took the change gets this number or a later one, and a flush closes it first.
             let is_open = self.windows.iter().any(|window| window.contains(&delivery));
             let write = WriteId(self.writes.next_id().0 - u64::from(!is_open));
-            self.applies
-                .record_edit(&delivery, change.is_recovered, write);
+            self.await_edit(&delivery, change.is_recovered, write);
         }
     }
 
@@ -177,16 +209,6 @@ impl BranchState {
             debug_assert_eq!(self.writes.next_id().0, expected, "a flush predicts this");
         }
         self.ls_remote_wanted |= requests.ls_remote;
-        for (target, entry) in requests.reports {
-            if let Some(target) = self.targets.get_mut(&target) {
-                target.add_note(entry);
-            }
-        }
-        for (target, entry) in requests.losses {
-            if let Some(target) = self.targets.get_mut(&target) {
-                target.add_loss(entry, None);
-            }
-        }
         for (target, apply) in requests.applies {
             if let Some(target) = self.targets.get_mut(&target) {
                 target.note_apply(self.step_time.monotonic, &apply);

@@ -94,7 +94,10 @@ impl TargetState {
     }
 
     /// Returns the refused edits of a collection that a snapshot tries again, with their fields.
-    pub(super) fn retried_edits(&self, collection: &Collection) -> Vec<(ResourceId, Vec<String>)> {
+    pub(super) fn retried_edits(
+        &self,
+        collection: &Collection,
+    ) -> Vec<(ResourceId, Vec<model::FieldName>)> {
         let planned =
             [UnwrittenKind::Refused, UnwrittenKind::Omitted].map(|kind| self.record.of_kind(kind));
         planned

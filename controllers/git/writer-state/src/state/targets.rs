@@ -36,8 +36,6 @@ pub struct TargetState {
     /// In a mirror, the objects whose documents others have changed, until they are written or found to agree.
     pub(super) uncompared: BTreeSet<ResourceId>,
     pub(crate) comparisons: super::comparison::Comparisons,
-    pub(super) noted_states: super::unwritten::NotedStates,
-    pub(super) first_values: super::unwritten::FirstValues,
     pub(crate) lost: super::unwritten::Lost,
     /// The objects that the journal has replayed, until a snapshot shows whether they still exist.
     pub(super) replayed: BTreeSet<ResourceId>,
@@ -363,8 +361,6 @@ impl TargetState {
             mass_removal: MassRemoval::default(),
             uncompared: BTreeSet::new(),
             comparisons: super::comparison::Comparisons::default(),
-            noted_states: super::unwritten::NotedStates::default(),
-            first_values: super::unwritten::FirstValues::new(),
             lost: super::unwritten::Lost::default(),
             replayed: BTreeSet::new(),
             watched: Arc::default(),

@@ -327,6 +327,8 @@ impl BranchState {
             .applies
             .snapshot_base(self.step_time.monotonic, &snapshot, writable);
         if let Some((base, state)) = base.as_mut().zip(self.targets.get(&snapshot.target)) {
+            base.overwritten
+                .extend(self.ledger.overwritten(&snapshot.target));
             base.retried = state.retried_edits(&snapshot.collection);
         }
         if let Some(base) = base

@@ -107,7 +107,7 @@ pub(super) fn mask(secrets: &TextCheck, draft: &Draft, verdict: &mut super::Draf
         .iter_mut()
         .chain(&mut findings.refused_fields)
         .chain(&mut findings.paused);
-    recorded.for_each(|entry| secrets.mask(&mut entry.field));
+    recorded.for_each(|entry| entry.field.mask(|text| secrets.mask(text)));
     verdict
         .refused
         .values_mut()

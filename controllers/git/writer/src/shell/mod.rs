@@ -324,6 +324,10 @@ impl BranchActor {
     /// Gives the ledger what comes from outside of the state machine.
     fn prepare_ledger(&mut self) {
         let ledger = self.state.ledger();
+        if !ledger.has_key() {
+            // It tells a revert of a masked value, if only until the next start.
+            ledger.use_key(model::keep_live::DigestKey::new(&rand::random()));
+        }
         if let Some(latest) = self.journal_key.as_ref().map(Reader::now)
             && !Arc::ptr_eq(&latest, &self.used_key)
         {

@@ -59,6 +59,14 @@ pub(crate) struct Cluster {
     has_webhook: bool,
 }
 
+/// Returns the key of the other variable that a name may have. The API server gives both to whoever changes one.
+fn twin_of(key: &str) -> Option<String> {
+    let twin = key
+        .strip_suffix('2')
+        .map_or(format!("{key}2"), str::to_owned);
+    key.starts_with("env.").then_some(twin)
+}
+
 impl Cluster {
     pub(crate) fn new(tool: Tool, has_webhook: bool) -> Self {
         Self {
@@ -108,6 +116,11 @@ impl Cluster {
                 if let Some(value) = value {
                     object.data.insert(key.clone(), value.clone());
                     object.edited.push(key.clone());
+                }
+                if let Some(twin) = twin_of(key).filter(|twin| object.data.contains_key(twin)) {
+                    object.applied.retain(|owned| *owned != twin);
+                    object.edited.retain(|owned| *owned != twin);
+                    object.edited.push(twin);
                 }
             }
         });
@@ -161,9 +174,14 @@ impl Cluster {
             object
                 .edited
                 .retain(|key| !(is_client_side && is_dropped(key)));
+            let is_kept = |key: &String| {
+                data.get(key)
+                    .is_none_or(|it| before.data.get(key) == Some(it))
+            };
+            let has_kept_twin = |key: &String| twin_of(key).is_none_or(|twin| is_kept(&twin));
             object
                 .edited
-                .retain(|key| data.get(key).is_none_or(|value| before.data[key] == *value));
+                .retain(|key| is_kept(key) && has_kept_twin(key));
             object.data.retain(|key, _| object.edited.contains(key));
             object.data.extend(data.clone());
             object.applied = data.keys().cloned().collect();

@@ -1,9 +1,10 @@
 //! Objects as flat maps, and their documents.
 //!
-//! [`WEB`] is a Deployment with the keys `image`, `args` (a list, separated by spaces) and `env.NAME`. Every other object
+//! [`WEB`] is a Deployment with the keys `image`, `args` (a list, separated by spaces) and `env.NAME`, where
+//! `env.NAME2` is a second item of that name. Every other object
 //! is a ConfigMap, whose keys are those of its `data`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{ServedType, TypeId};
@@ -50,7 +51,9 @@ pub(crate) fn document(name: &str, data: &Data) -> Value {
     let (mut container, mut variables) = (json!({"name": "main"}), Vec::new());
     for (key, value) in data {
         match key.strip_prefix("env.") {
-            Some(name) => variables.push(json!({"name": name, "value": value})),
+            Some(name) => {
+                variables.push(json!({"name": name.trim_end_matches('2'), "value": value}));
+            }
             None if key == "args" => container[key] = value.split(' ').collect(),
             None => container[key] = json!(value),
         }
@@ -69,8 +72,12 @@ pub(crate) fn data_of(document: &Value) -> Data {
     };
 
     let variables = container["env"].as_array().into_iter().flatten();
-    let variables =
-        variables.map(|item| (format!("env.{}", text(&item["name"])), text(&item["value"])));
+    let mut names = BTreeSet::new();
+    let variables = variables.map(|item| {
+        let name = text(&item["name"]);
+        let end = if names.insert(name.clone()) { "" } else { "2" };
+        (format!("env.{name}{end}"), text(&item["value"]))
+    });
     let others = texts(container).filter(|(key, _)| key != "name" && key != "env");
     others.chain(variables).collect()
 }
@@ -96,6 +103,7 @@ pub(crate) fn field_set(name: &str, keys: &[String]) -> Value {
             &mut set["f:spec"]["f:template"]["f:spec"]["f:containers"][r#"k:{"name":"main"}"#];
         match key.strip_prefix("env.") {
             Some(name) => {
+                let name = name.trim_end_matches('2');
                 container["f:env"][format!(r#"k:{{"name":"{name}"}}"#)] =
                     json!({".": {}, "f:name": {}, "f:value": {}});
             }

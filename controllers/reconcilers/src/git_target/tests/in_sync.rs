@@ -126,9 +126,14 @@ fn an_earlier_status_reaches_the_branch_writer_whole_before_its_first_snapshot()
     else {
         unreachable!("nothing is restored");
     };
-    let entries = entries
-        .iter()
-        .map(|it| format!("{:?} {} {}", it.kind, it.refusal.code, it.fields.concat()));
+    let entries = entries.iter().map(|it| {
+        format!(
+            "{:?} {} {}",
+            it.kind,
+            it.refusal.code,
+            String::from_iter(it.fields.iter().map(model::FieldName::as_str))
+        )
+    });
     let expected = [
         "Period HistoryUnavailable ",
         "Deletion RemovalWithheld ",

@@ -260,6 +260,7 @@ impl Watch {
             served: Arc::clone(&self.served),
             uid: metadata["uid"].as_str().and_then(|uid| Uid::new(uid).ok()),
         };
+        let fields = fields.into_iter().map(model::FieldName::from).collect();
         Some((applier, UnwatchedEdit { id, live, fields }))
     }
 

@@ -15,12 +15,12 @@ const FORMAT_1: &str = include_str!("record-1.json");
 const FORMAT_2: &str = include_str!("record-2.json");
 const DAY: Millis = 86_400_000;
 
-fn color() -> FieldPath {
+pub(super) fn color() -> FieldPath {
     FieldPath::of_keys(&["data", "color"])
 }
 
 /// Returns an edit of `data.color` from blue to green.
-fn edit(namespace: &str, version: u64) -> Entry {
+pub(super) fn edit(namespace: &str, version: u64) -> Entry {
     let mut entry = change("a", version);
     if let ChangeSubject::Object(object, _) = &mut entry.id.subject {
         object.namespace = Namespace::new(namespace).ok();
@@ -36,17 +36,21 @@ fn edit(namespace: &str, version: u64) -> Entry {
     entry
 }
 
+pub(super) fn recolored(value: &str) -> Edit {
+    let value = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web", "namespace": "shop"}, "data": {"color": value}});
+    let live = LiveObject {
+        served: change("a", 0).served,
+        value: value.as_object().unwrap().clone(),
+    };
+    Edit::of(
+        &model::sanitize::sanitize(&live).unwrap(),
+        Some(vec![color()]),
+    )
+}
+
 impl Writer {
-    fn write(&mut self, version: u64, value: &str, is_by_person: bool) -> Vec<Update> {
-        let value = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "web", "namespace": "shop"}, "data": {"color": value}});
-        let live = LiveObject {
-            served: change("a", 0).served,
-            value: value.as_object().unwrap().clone(),
-        };
-        let edit = Edit::of(
-            &model::sanitize::sanitize(&live).unwrap(),
-            Some(vec![color()]),
-        );
+    pub(super) fn write(&mut self, version: u64, value: &str, is_by_person: bool) -> Vec<Update> {
+        let edit = recolored(value);
         let write = Write {
             target: &key("a"),
             object: edit.id(),
@@ -63,7 +67,7 @@ impl Writer {
     }
 }
 
-fn direct() -> (ChangeLog, Writer) {
+pub(super) fn direct() -> (ChangeLog, Writer) {
     let log = ChangeLog::default();
     log.add_target(&key("a"));
     let mut writer = Writer::new(&log, 1, None);
@@ -71,7 +75,7 @@ fn direct() -> (ChangeLog, Writer) {
     (log, writer)
 }
 
-fn restarted(log: &ChangeLog, now: Millis) -> (ChangeLog, Writer) {
+pub(super) fn restarted(log: &ChangeLog, now: Millis) -> (ChangeLog, Writer) {
     let (next, mut writer) = direct();
     assert_eq!(next.restore_edits(&log.encode_edits(now).records), 0);
     writer.step(|_| ());

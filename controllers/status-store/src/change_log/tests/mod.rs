@@ -1,6 +1,7 @@
 //! The log, through its recorders.
 
 mod edits;
+mod queries;
 
 use model::{CommitId, Namespace, ObjectName, Operation, ResourceId, ServedType, TypeId};
 

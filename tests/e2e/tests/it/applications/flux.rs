@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use e2e::env::{GIT_PASSWORD, GIT_USER, OPERATOR_NAMESPACE, REPOSITORY};
 use serde_json::json;
 use testkit::appliers::Flux;
+use testkit::wait;
 
 use super::company::{Company, TARGET};
 
@@ -515,6 +516,93 @@ fn putting_a_substituted_secret_back_ends_its_refusal_and_shows_it_nowhere() -> 
         ensure!(!records.contains(SECRET), "{records}");
         ensure!(company.our_commits()? == 0);
         Ok(())
+    };
+    company.explain(scenario())
+}
+
+#[test]
+#[ignore = "suite flux"]
+fn a_substituted_value_is_put_back_across_restarts_and_its_loss_names_the_variable() -> Result<()> {
+    let (mut company, _flux) = deploy()?;
+    let played = (|| {
+        let original = substitute_a_secret(&company)?;
+        company.init("")?;
+        company.shorten_window(OPERATOR_NAMESPACE, TARGET)?;
+        let in_sync = format!(
+            r#"kubectl get gittarget/{TARGET} -n {OPERATOR_NAMESPACE} -o jsonpath='{{.status.conditions[?(@.type=="InSync")].status}}'"#
+        );
+        let set_url =
+            |value: &str| format!("kubectl set env deploy/web -n shop PUBLIC_URL={value}");
+        let restart = |company: &mut Company| {
+            company.env.stop_operator()?;
+            company.env.start_operator()?;
+            wait::until_ok("the snapshots", wait::GENEROUS, || {
+                company.env.check_synced(OPERATOR_NAMESPACE, TARGET)
+            })
+        };
+
+        company.run_as("ada", &set_url("x-other"))?;
+        wait_for_refusals(&company, "SuppliedByApplier", "web")?;
+        restart(&mut company)?;
+        company.run_as("ada", &set_url(&original))?;
+        wait_for_refusals(&company, "SuppliedByApplier", "")?;
+
+        restart(&mut company)?;
+        // This commit comes after the first snapshots and their comparison.
+        company.edit("set env deploy/worker -n shop ZONE=east", "east", "apps/")?;
+        company.run(FETCH)?;
+        company.wait_for(&in_sync, "True")?;
+        wait_for_refusals(&company, "SuppliedByApplier", "")?;
+
+        company.run_as("ada", &set_url("x-lost"))?;
+        wait_for_refusals(&company, "SuppliedByApplier", "web")?;
+        company.run("kubectl annotate --overwrite kustomizations -A --all reconcile.fluxcd.io/requestedAt=again")?;
+        let lost = "kubectl get events -n shop --field-selector=reason=EditLost";
+        company.wait_to_read(None, lost, "${DSN}").map(drop)
+    })();
+    company.explain(played)
+}
+
+#[test]
+#[ignore = "suite flux"]
+fn refused_fields_keep_their_reasons_over_a_commit_and_end_when_they_are_put_back() -> Result<()> {
+    let (company, _flux) = deploy()?;
+    let scenario = || {
+        let original = substitute_a_secret(&company)?;
+        company.init("")?;
+        // Flux would revert the edits when it fetches the colleague's commit.
+        company.run(r#"kubectl patch gitrepository flux-system -n flux-system --type=merge -p '{"spec":{"interval":"1h"}}'"#)?;
+        let edit_and_save = |command: &str| {
+            let script =
+                format!("kubectl {command} -n shop; kubectl reverser save -n shop || echo exit $?");
+            company.run(&script)
+        };
+
+        // As the autoscaler does.
+        company.run("kubectl scale deploy/web -n shop --replicas=2 --as=system:serviceaccount:kube-system:horizontal-pod-autoscaler --as-group=system:masters")?;
+        edit_and_save("scale deploy/web --replicas=5")?;
+        edit_and_save("set env deploy/web PUBLIC_URL=x-other")?;
+        edit_and_save("set env deploy/web API_TOKEN=q7Lm2-example-Vx9")?;
+        company.push("echo notes > NOTES.md")?;
+        // Its commit follows that one, and the snapshot that tries the refused edits again.
+        edit_and_save("set env deploy/worker ZONE=east")?;
+        edit_and_save("set env deploy/worker ZONE=west")?;
+        for reason in ["Autoscaled", "SuppliedByApplier", "PasswordWithheld"] {
+            wait_for_refusals(&company, reason, "web")?;
+        }
+
+        edit_and_save("set env deploy/web API_TOKEN-")?;
+        for undo in [
+            "scale deploy/web --replicas=2",
+            &format!("set env deploy/web PUBLIC_URL={original}"),
+        ] {
+            let printed = edit_and_save(undo)?;
+            ensure!(!printed.contains("exit"), "{printed}");
+        }
+        company.wait_for(
+            &format!("kubectl get refusals -n {OPERATOR_NAMESPACE} -o name"),
+            "",
+        )
     };
     company.explain(scenario())
 }

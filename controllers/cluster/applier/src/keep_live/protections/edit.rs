@@ -34,6 +34,8 @@ pub(super) struct Protection {
     /// What it does to its object, once a branch writer has reported it. With its version, that gives its `EditId`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) operation: Option<model::Operation>,
+    #[serde(default, rename = "listing", skip_serializing)]
+    pub(super) earlier_row: Option<super::earlier_rows::EarlierRow>,
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -108,6 +110,7 @@ impl Protection {
             is_released: false,
             kept: None,
             operation: None,
+            earlier_row: None,
         }
     }
 

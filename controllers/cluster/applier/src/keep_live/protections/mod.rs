@@ -4,6 +4,7 @@
 //! [`edit`] has the stages of an edit, and [`object`] the rules that move it on. This file routes each event to the
 //! objects that it concerns, and collects the effects. What a protected edit does to a write is `model::keep_live`.
 
+mod earlier_rows;
 mod edit;
 mod fetches;
 mod object;

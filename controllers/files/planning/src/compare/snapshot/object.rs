@@ -157,7 +157,7 @@ impl Comparison<'_> {
         fields.retain(|field| {
             refused
                 .iter()
-                .any(|mark| mark.field.is_empty() || field.overlaps_text(&mark.field))
+                .any(|mark| mark.field.is_empty() || mark.field.overlaps(field))
         });
         Write::Fields(fields)
     }
@@ -240,7 +240,7 @@ impl Comparison<'_> {
         let owners = std::cell::LazyCell::new(|| object.ownership());
         let is_applied = marks
             .iter()
-            .any(|mark| owners.applier_lists_text(&mark.field));
+            .any(|mark| owners.applier_lists_named(&mark.field));
         if is_applied { Vec::new() } else { marks }
     }
 
@@ -264,7 +264,7 @@ impl Comparison<'_> {
                     let mut listed = base.refused.iter();
                     field.get(&live) != field.get(&at_tip)
                         && (!is_opaque || field.overlaps(&FieldPath::of_keys(&["metadata"])))
-                        && !listed.any(|it| it.object == *id && field.overlaps_text(&it.field))
+                        && !listed.any(|it| it.object == *id && it.field.overlaps(field))
                 };
                 let is_by_hand = self
                     .tip

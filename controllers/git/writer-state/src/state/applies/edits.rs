@@ -2,8 +2,8 @@
 
 use model::{Change, Delivery, FieldPath, ResourceId, TargetKey};
 
-use super::{Applier, Applies, Edit, Phase, Reasons};
-use crate::state::{Draft, DraftKind, WriteId};
+use super::{Applier, Applies, Edit, Phase, Reasons, orphans};
+use crate::state::WriteId;
 
 /// Returns the fields that a change touches. A create or a delete touches the whole object.
 pub(in crate::state) fn fields_of(change: &Change) -> Vec<FieldPath> {
@@ -25,13 +25,6 @@ impl Applies {
         let Some(applier) = self.of_target(&delivery.target) else {
             return;
         };
-        if let Some(observed) = applier.observed.get_mut(&delivery.target)
-            && observed.is_applied()
-            // Helm deploys a commit some time after the applier of the folder.
-            && (observed.capture.helm.is_none() || delivery.applier().is_none_or(|it| observed.is_applied_by(it)))
-        {
-            observed.round_trips.note_edit(delivery, write);
-        }
         let key = (delivery.target.clone(), delivery.object_id().clone());
         let (edits, fields) = (
             applier.edits.entry(key).or_default(),
@@ -39,6 +32,8 @@ impl Applies {
         );
         edits.retain(|edit| !fields.contains(&edit.field));
         edits.extend(fields.into_iter().map(|field| Edit {
+            drops_cascade: field == orphans::finalizers()
+                && orphans::lacks_cascade(&delivery.change),
             field,
             write,
             // The journal does not keep the applier's writes.
@@ -66,23 +61,17 @@ impl Applies {
         }
     }
 
-    /// Stops expecting an object's edits back from Git.
-    pub(in crate::state) fn forget_round_trips(&mut self, target: &TargetKey, id: &ResourceId) {
-        if let Some(observed) = self
-            .of_target(target)
-            .and_then(|it| it.observed.get_mut(target))
-        {
-            observed.round_trips.forget(id);
-        }
-    }
-
-    /// Records the edits of a draft that has waited for its folder. An apply may have reverted them meanwhile.
-    pub(in crate::state) fn record_deferred(&mut self, draft: &Draft) {
-        if let DraftKind::Window { entries, .. } = &draft.kind {
-            for entry in entries {
-                self.record_edit(entry, true, draft.id);
-            }
-        }
+    /// Returns whether an edit is live again as soon as the folder's appliers have applied its commit.
+    pub(in crate::state) fn deploys_at_once(&self, delivery: &Delivery) -> bool {
+        let applier = self.get(&delivery.target);
+        let Some(observed) = applier.and_then(|it| it.observed.get(&delivery.target)) else {
+            return false;
+        };
+        // Helm deploys a commit some time after the applier of the folder.
+        let is_own = delivery
+            .applier()
+            .is_none_or(|it| observed.is_applied_by(it));
+        observed.is_applied() && (observed.capture.helm.is_none() || is_own)
     }
 }
 

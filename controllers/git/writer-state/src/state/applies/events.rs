@@ -3,7 +3,7 @@
 //! A user's change is written. The applier's is withheld; if it reverts an edit that its commit did not contain, a
 //! repair is due. A change that may be either is [`parked`](super::parked) first.
 
-use model::{Change, Delivery, FieldPath, Millis, Operation, Writer};
+use model::{Change, Delivery, FieldName, Millis, Operation, Writer};
 
 use super::edits::fields_of;
 use super::observed::Observed;
@@ -195,9 +195,6 @@ impl Applies {
             let replaced = Replaced::by(&delivery.change);
             if let Some(observed) = applier.observed.get_mut(&delivery.target) {
                 observed.note_left_out(&delivery.change, writer);
-                if !writer.is_user() {
-                    observed.round_trips.note_appliers_write(&delivery.change);
-                }
                 if writer == Writer::Applier {
                     observed.clear_marks(&delivery.change, &replaced);
                 }
@@ -233,7 +230,7 @@ impl Observed {
         }
 
         // What surrounds a written field may still have an editor's values.
-        let is_written = |mark: &str| replaced.ends(mark, FieldPath::contains_text);
+        let is_written = |mark: &FieldName| replaced.ends(mark, FieldName::is_within);
         self.refused_fields.retain(|mark| {
             mark.object != *object.id() || mark.field.is_empty() || !is_written(&mark.field)
         });
@@ -271,7 +268,7 @@ impl Applier {
         if !self.leftovers.is_empty() {
             let object = delivery.object_id();
             self.leftovers.retain(|left| {
-                left.object != *object || !replaced.ends(&left.field, FieldPath::overlaps_text)
+                left.object != *object || !replaced.ends(&left.field, FieldName::overlaps)
             });
         }
     }

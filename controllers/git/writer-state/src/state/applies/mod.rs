@@ -3,7 +3,7 @@
 //! [`attempts`] runs the phases of an apply, [`events`] decides which watch events are edits, [`snapshots`] keeps a
 //! snapshot from undoing unapplied commits, [`outage`] applies while pushes fail, and [`view`] publishes the state.
 //! [`observed`] follows what appliers do on their own. A folder without a claim has the same state as one with a claim, and never starts an attempt.
-//! [`applied`] moves the base commit, and [`round_trips`] checks that reverted edits return.
+//! [`applied`] moves the base commit.
 //!
 //! [`Applies`] changes nothing but itself. It returns what the branch must do, and [`super::sharing`] does that.
 
@@ -19,7 +19,6 @@ mod parked;
 mod paused_fields;
 mod reasons;
 mod replaced;
-mod round_trips;
 mod snapshots;
 mod targets;
 mod tips;
@@ -90,9 +89,6 @@ pub(super) struct Requests {
     pub(super) resyncs: Vec<(TargetKey, Collection, Writable)>,
     /// Objects whose edits were left out as another applier's.
     pub(super) newly_covered: Vec<(TargetKey, ResourceId)>,
-    pub(super) reports: Vec<(TargetKey, status_store::Unwritten)>,
-    /// The edits that neither the cluster nor Git has any more.
-    pub(super) losses: Vec<(TargetKey, status_store::Unwritten)>,
     pub(super) applies: Vec<(TargetKey, Apply)>,
 }
 
@@ -221,6 +217,8 @@ struct Edit {
     write: WriteId,
     /// Whether an apply has reverted it, or may have before this process started.
     is_overwritten: bool,
+    /// Whether it leaves the finalizers without the one that makes Argo CD delete an Application's objects.
+    drops_cascade: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -329,10 +327,6 @@ impl Applies {
 
     /// Notes that a write is on the remote, or needs no commit after all.
     pub(super) fn note_write_settled(&mut self, write: WriteId, is_published: bool) {
-        let position = is_published.then_some(self.tips.newest);
-        for observed in self.all_mut().flat_map(|it| it.observed.values_mut()) {
-            observed.round_trips.note_settled(write, position);
-        }
         for applier in self.appliers.values_mut() {
             if let Some(reasons) = applier.after_push.remove(&write).filter(|_| is_published) {
                 applier.due.add(reasons);

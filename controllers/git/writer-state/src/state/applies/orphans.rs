@@ -10,7 +10,7 @@ use super::parked::Item;
 
 const CASCADE: &str = "resources-finalizer.argocd.argoproj.io";
 
-fn finalizers() -> FieldPath {
+pub(super) fn finalizers() -> FieldPath {
     FieldPath::of_keys(&["metadata", "finalizers"])
 }
 
@@ -28,10 +28,12 @@ pub(super) fn drops_cascade(delivery: &Delivery) -> bool {
         && object
             .changed_fields()
             .is_some_and(|it| it == [finalizers()])
-        && !object
-            .user_finalizers()
-            .iter()
-            .any(|it| it.starts_with(CASCADE))
+        && lacks_cascade(&delivery.change)
+}
+
+pub(super) fn lacks_cascade(change: &Change) -> bool {
+    matches!(change, Change::Upsert { object, .. }
+        if !object.user_finalizers().iter().any(|it| it.starts_with(CASCADE)))
 }
 
 impl Applier {
@@ -44,6 +46,8 @@ impl Applier {
         {
             return None;
         }
+        let edits = self.edits.get(&(delivery.target.clone(), id.clone()));
+        let is_unpushed = edits.is_some_and(|edits| edits.iter().any(|it| it.drops_cascade));
         let mut earlier = self
             .parked
             .iter_mut()
@@ -53,11 +57,7 @@ impl Applier {
             });
         match earlier.rfind(|it| it.target == delivery.target && it.object_id() == id) {
             Some(first) if drops_cascade(first) => first.writer = Writer::Applier,
-            None if self
-                .observed
-                .get(&delivery.target)?
-                .round_trips
-                .is_removing(id, &finalizers()) => {}
+            None if is_unpushed => {}
             _ => return None,
         }
         Some("it was deleted without cascade, and pruning it would delete its objects unless its finalizer is removed in Git first".to_owned())

@@ -57,6 +57,7 @@ impl Applier {
                     field: FieldPath::default(),
                     write: write.id,
                     is_overwritten: true,
+                    drops_cascade: false,
                 };
                 edits.retain(|known| (&known.field, known.write) != (&edit.field, edit.write));
                 edits.push(edit);

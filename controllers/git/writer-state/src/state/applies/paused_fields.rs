@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use model::edit::OldValue;
 use model::pause::{has_parts, may_depend};
-use model::{Change, Collection, Delivery, Edit, FieldPath, Leftover, ResourceId, Writer};
+use model::{
+    Change, Collection, Delivery, Edit, FieldName, FieldPath, Leftover, ResourceId, Writer,
+};
 
 use super::replaced::Replaced;
 use crate::cycle::DraftPlan;
@@ -88,8 +90,13 @@ impl PausedFields {
         )
     }
 
-    /// Marks fields, in their display form. `next` is the number of the next write.
-    pub(in crate::state) fn mark(&mut self, id: &ResourceId, fields: Vec<String>, next: WriteId) {
+    /// Marks fields. `next` is the number of the next write.
+    pub(in crate::state) fn mark(
+        &mut self,
+        id: &ResourceId,
+        fields: Vec<FieldName>,
+        next: WriteId,
+    ) {
         let marks = fields.into_iter();
         self.marks
             .extend(marks.map(|field| Leftover::from_pause(id, field)));
@@ -104,7 +111,7 @@ impl PausedFields {
         &mut self,
         edit: &Edit,
         is_recovered: bool,
-    ) -> (Vec<String>, Vec<FieldPath>) {
+    ) -> (Vec<FieldName>, Vec<FieldPath>) {
         let own = self.marks.iter().filter(|mark| mark.object == *edit.id());
         let mut marks = Vec::from_iter(own.map(|mark| mark.field.clone()));
         if marks.is_empty() {
@@ -112,8 +119,8 @@ impl PausedFields {
         }
 
         let live = edit.value_with_withheld();
-        let is_replaced = |mark: &str, replaced: &[FieldPath]| {
-            replaced.iter().any(|field| surely_contains(field, mark))
+        let is_replaced = |mark: &FieldName, replaced: &[FieldPath]| {
+            replaced.iter().any(|field| mark.is_surely_within(field))
         };
         let changed = edit.changed_fields().unwrap_or_default().iter().cloned();
         let mut replaced = Vec::from_iter(changed.clone().filter(|field| {
@@ -139,7 +146,7 @@ impl PausedFields {
         (marks, dependent)
     }
 
-    /// Forgets the replaced fields of an object, and those inside them.
+    /// Forgets the replaced fields of an object, and those inside them. Only a snapshot or a change above it ends a masked mark.
     pub(super) fn forget(&mut self, id: &ResourceId, replaced: &Replaced) {
         if self.marks.is_empty() {
             return;
@@ -152,8 +159,9 @@ impl PausedFields {
                     .any(|field| old.field.starts_with(field))
             });
         }
-        self.marks
-            .retain(|mark| mark.object != *id || !replaced.ends(&mark.field, surely_contains));
+        self.marks.retain(|mark| {
+            mark.object != *id || !replaced.ends(&mark.field, FieldName::is_surely_within)
+        });
     }
 
     /// Takes a planned snapshot. An object keeps its marks while it has a report, or if the snapshot has `skipped` it.
@@ -177,25 +185,5 @@ impl PausedFields {
         self.marks.extend(verdict.findings.paused.iter().cloned());
         self.applied
             .retain(|object, _| self.marks.iter().any(|mark| mark.object == *object));
-    }
-}
-
-/// A masked mark matches every key of its length, so only a snapshot or a change above it ends it.
-fn surely_contains(field: &FieldPath, mark: &str) -> bool {
-    field.contains_text(mark) && mark.starts_with(&field.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_key_of_the_same_length_does_not_end_a_masked_mark() {
-        let mark = ".data.********";
-        assert!(!surely_contains(
-            &FieldPath::of_keys(&["data", "currency"]),
-            mark
-        ));
-        assert!(surely_contains(&FieldPath::of_keys(&["data"]), mark));
     }
 }

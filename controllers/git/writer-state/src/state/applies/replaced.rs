@@ -1,6 +1,6 @@
 //! What a change has replaced, which decides the marks that it ends.
 
-use model::{Change, FieldPath};
+use model::{Change, FieldName, FieldPath};
 
 use super::edits::fields_of;
 
@@ -30,9 +30,13 @@ impl Replaced {
             || self.orders.iter().any(|list| list.starts_with(field))
     }
 
-    /// Returns whether a mark names a reordered list, or a replaced value `reaches` it.
-    pub(in crate::state) fn ends(&self, mark: &str, reaches: fn(&FieldPath, &str) -> bool) -> bool {
-        self.values.iter().any(|field| reaches(field, mark))
-            || self.orders.iter().any(|list| list.to_string() == mark)
+    /// Returns whether a mark names a reordered list, or `reaches` a replaced value.
+    pub(in crate::state) fn ends(
+        &self,
+        mark: &FieldName,
+        reaches: fn(&FieldName, &FieldPath) -> bool,
+    ) -> bool {
+        self.values.iter().any(|field| reaches(mark, field))
+            || self.orders.iter().any(|list| mark.path() == Some(list))
     }
 }

@@ -191,9 +191,7 @@ impl Observed {
     fn note_verdict(&mut self, draft: &Draft, verdict: &DraftPlan) {
         let mut skipped = BTreeSet::new();
         match &draft.kind {
-            DraftKind::Window { entries, .. } => {
-                self.round_trips.note_verdict(draft.id, entries, verdict);
-            }
+            DraftKind::Window { .. } => {}
             DraftKind::Resync(Snapshot {
                 collection,
                 protected,

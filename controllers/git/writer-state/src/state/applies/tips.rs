@@ -72,11 +72,6 @@ impl Applies {
         }
         tips.push(tip);
         for applier in self.all_mut() {
-            for (target, observed) in &mut applier.observed {
-                for id in outcome.changed_by_others.get(target).into_iter().flatten() {
-                    observed.round_trips.forget(id);
-                }
-            }
             if is_foreign {
                 applier.due.add(Reasons::FOREIGN);
                 if let Some(retry) = &mut applier.retry {

@@ -24,8 +24,7 @@ impl Applies {
             has_had_folder: false,
             base_commit: applier.base.clone(),
             applied_commit: observed.oldest_applied(&self.tips).cloned(),
-            is_git_ahead: !applier.by_hand
-                && (applier.is_git_ahead() || observed.round_trips.has_reverted),
+            is_git_ahead: !applier.by_hand && applier.is_git_ahead(),
             leftovers: applier
                 .leftovers
                 .iter()

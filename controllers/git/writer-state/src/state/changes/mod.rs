@@ -3,17 +3,20 @@
 //! [`report`] turns a change and its plan into an entry of the ledger, with the [`values`] that may be shown.
 //! [`recording`] gives the ledger its inputs at the end of each step.
 
+mod in_flight;
 mod recording;
 mod report;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use model::{Change, CommitId, Delivery, Edit, FieldPath, Millis, Refusal, ResourceId, Writer};
+use model::{Change, CommitId, Delivery, Millis, Refusal, ResourceId, Writer};
 use status_store::Cause;
 use status_store::ledger::{ChangeSubject, EditId, EditReport, Entry};
 
+use self::in_flight::{History, InFlight, Neighbours, Replaced};
 use self::report::{End, Report};
 use super::unwritten::Additions;
 use super::{Draft, DraftKind, PendingWrite, WriteId};
@@ -71,134 +74,14 @@ pub(super) struct Changes {
     unplanned: BTreeMap<Place, BTreeSet<DeliveryNumber>>,
     /// The objects whose changes were planned or finished in this step.
     decided: BTreeSet<Place>,
+    /// The changes whose writers have become known in this step: each resourceVersion, and whether it is a person's.
+    late_writers: Vec<(Place, u64, bool)>,
 }
 
 type Place = (model::TargetKey, ResourceId);
 
-/// A change in the journal, and what is needed to give each of its fields a result.
-#[derive(Debug, Clone)]
-struct InFlight {
-    /// Without its fields.
-    entry: Entry,
-    /// Set if its changed fields are known.
-    edit: Option<Arc<Edit>>,
-    /// What the last plan did with its object.
-    result: Option<Arc<ObjectResult>>,
-    /// Its fields that have another value at the end of its commit window.
-    superseded: Vec<FieldPath>,
-    neighbours: Neighbours,
-    history: History,
-    /// Set once a push of the previous process is found to have it: the commit, if it needed one.
-    #[expect(clippy::option_option, reason = "it may have landed without a commit")]
-    landed: Option<Option<CommitId>>,
-    replaced: Replaced,
-    held_by: Option<Arc<Cause>>,
-    writer: Writer,
-}
-
-/// The fields of a change that others in its commit window have too. The plan sees only the first and the last value.
-#[derive(Debug, Clone, Default)]
-struct Neighbours {
-    set_before: Vec<FieldPath>,
-    set_after: Vec<FieldPath>,
-}
-
-/// What its object had before an edit, which decides what its values can reveal.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum History {
-    /// No earlier edit of the object is unwritten.
-    FromGit,
-    /// One may be, so this one may bring back a value of the applier that is no longer live. Without a plan that is not
-    /// known.
-    MayBeEdited,
-    /// It has brought such a value back.
-    Restored,
-}
-
-/// How much of a change later ones have replaced, after the host refused a commit of its object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Replaced {
-    Nothing,
-    /// All of it, unless it still gets a commit.
-    Some,
-    All,
-}
-
-impl InFlight {
-    fn new(entry: Entry, edit: Option<Arc<Edit>>, writer: Writer) -> Self {
-        Self {
-            entry,
-            edit,
-            result: None,
-            superseded: Vec::new(),
-            neighbours: Neighbours::default(),
-            history: History::MayBeEdited,
-            landed: None,
-            replaced: Replaced::Nothing,
-            held_by: None,
-            writer,
-        }
-    }
-
-    fn pending(&self) -> Report {
-        Report::new(self.clone(), End::Pending)
-    }
-
-    fn hold(&mut self, cause: &Arc<Cause>) -> Report {
-        self.held_by = Some(Arc::clone(cause));
-        self.pending()
-    }
-
-    /// Returns its fields, or the whole object.
-    fn paths(&self) -> Vec<FieldPath> {
-        match self.edit.as_deref().filter(|edit| !edit.is_whole()) {
-            Some(edit) => edit.changed_fields().unwrap_or_default().to_vec(),
-            None => vec![FieldPath::default()],
-        }
-    }
-
-    fn is_deletion(&self) -> bool {
-        self.entry.id.operation() == Some(model::Operation::Delete)
-    }
-
-    /// Returns its fields that one of the other changes of its object has too.
-    fn shared_with(&self, others: &[&Self]) -> Vec<FieldPath> {
-        let mut paths = self.paths();
-        paths.retain(|path| others.iter().any(|other| other.writes(path)));
-        paths
-    }
-
-    fn writes(&self, path: &FieldPath) -> bool {
-        let edit = self.edit.as_deref().filter(|edit| !edit.is_whole());
-        let fields = edit.map(|edit| edit.changed_fields().unwrap_or_default());
-        fields.is_none_or(|fields| fields.iter().any(|field| field.overlaps(path)))
-    }
-
-    /// Returns its fields that the later changes of its object, which come oldest first, leave with another value.
-    fn superseded_by(&self, later: &[&Self]) -> Vec<FieldPath> {
-        let mut paths = self.paths();
-        let Some(last) = later.last() else {
-            return Vec::new();
-        };
-        if self.is_deletion() || last.is_deletion() {
-            paths.retain(|_| self.is_deletion() != last.is_deletion());
-            return paths;
-        }
-        let value = |change: &Self, path: &FieldPath| {
-            let state = change.edit.as_ref()?.value_with_withheld();
-            path.get(&state).cloned()
-        };
-        paths.retain(|path| {
-            let writes_it = |it: &&&Self| it.writes(path);
-            let last = later
-                .iter()
-                .rfind(writes_it)
-                .filter(|_| path.parent().is_some());
-            last.is_some_and(|last| value(last, path) != value(self, path))
-        });
-        paths
-    }
-}
+/// The resourceVersions of some changes of each object, as their ids have them.
+pub(super) type Versions = BTreeMap<ResourceId, RangeInclusive<u64>>;
 
 impl Changes {
     /// Opens the changes that an event brings, wherever they wait afterwards.
@@ -279,6 +162,35 @@ impl Changes {
         self.is_unplanned(target, id) || self.decided.contains(&(target.clone(), id.clone()))
     }
 
+    pub(super) fn versions(&self, numbers: &Numbers) -> Versions {
+        let mut all = Versions::new();
+        let ids = numbers.iter().filter_map(|it| self.in_flight.get(&it));
+        for id in ids.map(|change| &change.entry.id) {
+            let (Some(object), own) = (id.object(), id.resource_version) else {
+                continue;
+            };
+            let known = all.entry(object.clone()).or_insert(own..=own);
+            *known = own.min(*known.start())..=own.max(*known.end());
+        }
+        all
+    }
+
+    /// Takes the writer of a change whose field managers did not show it.
+    pub(super) fn note_writer(&mut self, number: DeliveryNumber, is_by_person: bool) {
+        let is_doubtful =
+            |it: &&InFlight| !matches!(it.writer, Writer::User | Writer::Applier | Writer::Paused);
+        let id = self
+            .in_flight
+            .get(&number)
+            .filter(is_doubtful)
+            .map(|it| &it.entry.id);
+        if let Some((id, object)) = id.and_then(|id| Some((id, id.object()?))) {
+            let place = (id.target.clone(), object.clone());
+            self.late_writers
+                .push((place, id.resource_version, is_by_person));
+        }
+    }
+
     pub(super) fn take_decided(&mut self) -> BTreeSet<Place> {
         std::mem::take(&mut self.decided)
     }
@@ -300,11 +212,12 @@ impl Changes {
         self.decided.insert(place);
     }
 
+    /// `with_notes` has the objects that had an unwritten edit before.
     pub(super) fn note_verdict(
         &mut self,
         draft: &Draft,
         (verdict, mut results): (&DraftPlan, WindowResults),
-        additions: &Additions,
+        (additions, with_notes): (&Additions, &BTreeSet<ResourceId>),
     ) {
         draft
             .numbers
@@ -315,16 +228,16 @@ impl Changes {
         }
 
         for (id, result) in &mut results.0 {
-            additions.amend(id, verdict, result);
+            additions.amend(id, result);
         }
         self.take_results(&draft.numbers, &results, |id| {
-            match (
-                additions.restored.contains(id),
-                additions.edited_before.contains(id),
-            ) {
-                (true, _) => History::Restored,
-                (false, true) => History::MayBeEdited,
-                (false, false) => History::FromGit,
+            let result = results.0.get(id);
+            if result.is_some_and(|it| !it.restored.is_empty()) {
+                History::Restored
+            } else if with_notes.contains(id) {
+                History::MayBeEdited
+            } else {
+                History::FromGit
             }
         });
     }

@@ -1,9 +1,10 @@
 //! Gives the ledger its inputs: edits with the results of their plans, later writes, and the progress of commits.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::{
-    Change, Delivery, DesiredObject, Edit, Millis, ResourceId, Selector, Snapshot, TargetKey,
+    Change, Delivery, DesiredObject, Edit, Millis, Now, ResourceId, Selector, Snapshot, TargetKey,
     Writer,
 };
 use status_store::ledger::{Ledger, Write};
@@ -68,7 +69,15 @@ impl BranchState {
         &mut self.ledger
     }
 
-    pub(in crate::state) fn arrivals(&self, event: &Event) -> Arrivals {
+    pub(in crate::state) fn arrivals(&mut self, event: &Event) -> Arrivals {
+        if let Event::Received {
+            message: BranchMessage::Deliver(it),
+            ..
+        } = event
+        {
+            self.follow_notes_before(&it.delivery);
+        }
+
         let mut arrivals = Arrivals::default();
         let writes = &mut arrivals.writes;
         match event {
@@ -94,6 +103,20 @@ impl BranchState {
             _ => {}
         }
         arrivals
+    }
+
+    /// An applier's write from the watch history may be older than a note, and then reverts nothing.
+    fn follow_notes_before(&mut self, change: &Delivery) {
+        let may_be_older = change.recovered.is_some() && change.writer == Writer::Applier;
+        let target = self.targets.get(&change.target);
+        if let Some(target) = target.filter(|it| it.is_compared() && !may_be_older) {
+            target.follow_notes(
+                &mut self.ledger,
+                change.object_id(),
+                change.change.served(),
+                None,
+            );
+        }
     }
 
     /// Returns what a snapshot shows of the objects that have entries.
@@ -124,7 +147,7 @@ impl BranchState {
     }
 
     /// Brings the ledger up to date with this step.
-    pub(in crate::state) fn update_ledger(&mut self, arrivals: Arrivals) {
+    pub(in crate::state) fn update_ledger(&mut self, now: Now, arrivals: Arrivals) {
         if let Some(target) = &arrivals.target {
             self.ledger.add_target(target);
             self.changes.report_again(target);
@@ -134,6 +157,7 @@ impl BranchState {
         }
         self.record_reports();
 
+        let mut objects = self.changes.decided.clone();
         for arrival in arrivals.writes {
             // In a mirror, only Git's side of a change is of interest.
             let target = self.targets.get(&arrival.target);
@@ -146,9 +170,30 @@ impl BranchState {
                     edit: arrival.edit.as_deref(),
                     is_by_person: arrival.is_by_person,
                 });
+                objects.insert((arrival.target, arrival.object));
             }
         }
+        for ((target, id), version, is_by_person) in std::mem::take(&mut self.changes.late_writers)
+        {
+            self.ledger
+                .correct_writer((&target, &id), version, is_by_person);
+        }
         self.record_rollouts();
+        self.take_fates(now, objects);
+    }
+
+    /// Brings the notes of these objects up to date, and the ledger with the notes that have changed.
+    fn take_fates(&mut self, now: Now, mut objects: BTreeSet<(TargetKey, ResourceId)>) {
+        for (key, target) in self.targets.all_mut() {
+            let changed = target.record.take_changed().into_iter();
+            objects.extend(changed.map(|id| (key.clone(), id)));
+        }
+        for (key, id) in objects {
+            let target = self.targets.get_mut(&key).filter(|it| it.is_compared());
+            if let Some(target) = target.filter(|_| !self.changes.is_unplanned(&key, &id)) {
+                target.take_fates(now, &mut self.ledger, &id);
+            }
+        }
     }
 
     pub(in crate::state) fn record_reports(&mut self) {

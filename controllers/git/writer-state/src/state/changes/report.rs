@@ -187,7 +187,12 @@ impl Report {
             End::Pending | End::Ignored => InGit::Pending(self.change.held_by.clone()),
             End::Refused(cause) => InGit::Refused(Arc::clone(cause)),
             End::Planned(commit) => {
-                let commit = commit.clone().map(|id| ledger.commit(id));
+                let result = self.change.result.as_ref();
+                let needs_none = result.is_some_and(|it| it.is_restored(path));
+                let commit = commit
+                    .clone()
+                    .filter(|_| !needs_none)
+                    .map(|id| ledger.commit(id));
                 match (self.change.result_of(path), commit) {
                     (FieldResult::Accepted, None) => InGit::Unchanged,
                     (FieldResult::Accepted, Some(commit)) => InGit::Committed(commit),

@@ -40,11 +40,17 @@ impl BranchState {
             let mut news = Vec::new();
             for mut finding in compared.remove(key).unwrap_or_default() {
                 let id = finding.id.clone();
+                let has_news = self.changes.has_news_of(key, &id);
+                if !has_news {
+                    // A reverted edit agrees with Git too, and its loss must not go unreported.
+                    target.take_fates(now, &mut self.ledger, &id);
+                }
                 let has_same_notes = asked.remove(&id) == Some(target.notes_of(&id));
                 // A later state is compared next anyway, but a change that was planned since has made this one wrong.
-                if has_same_notes && !self.changes.has_news_of(key, &id) {
+                if has_same_notes && !has_news {
                     let leftovers = std::mem::take(&mut finding.leftovers);
                     self.applies.replace_leftovers(key, &id, leftovers);
+                    self.ledger.note_agreeing((key, &id), &finding.agreeing);
                     news.extend(target.take_finding(now, finding));
                 } else {
                     target.compare(&id);
@@ -77,24 +83,15 @@ impl TargetState {
 
         let notes = before.iter().filter(|entry| is_note(entry));
         for (note, result) in notes.zip(finding.notes) {
-            let with = |fields| Unwritten {
-                fields,
-                ..Unwritten::clone(note)
-            };
-            if let Some(fields) = result.reverted {
-                let live = self.comparisons.live.object(id).cloned();
-                self.note_reverted(now, with(fields), live.as_deref());
-            }
-            if let Some(fields) = result.differing {
-                self.record.insert(with(fields));
+            if let Some(fields) = result {
+                self.record.insert(Unwritten {
+                    fields,
+                    ..Unwritten::clone(note)
+                });
             }
         }
-        let live = self.comparisons.live.object(id);
         let notes = self.notes_of(id);
-        self.noted_states.keep(id, &notes, live);
-        if notes.is_empty() {
-            self.first_values.remove(id);
-        }
+        self.comparisons.live.note_compared(id, &notes);
         if finding.needs_plan {
             self.request_snapshot_of(id);
         }

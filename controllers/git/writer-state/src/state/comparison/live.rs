@@ -7,7 +7,7 @@ use model::{
     ApplierOwner, Collection, Delivery, DesiredObject, ObjectState, RefusalCode, ResourceId,
     Snapshot,
 };
-use planning::status::{Subject, Unknown, has_unreleased_edit, is_edited_output};
+use planning::status::{Note, Subject, Unknown, has_unreleased_edit, is_edited_output};
 use status_store::{CollectionProgress, UnwrittenKind};
 
 use crate::message::TargetConfig;
@@ -29,6 +29,19 @@ struct Live {
     object: Arc<DesiredObject>,
     had_document: Option<bool>,
     is_newer_than_git: bool,
+    /// While it has notes: its state after the last unwritten edit, or else when the notes were first compared.
+    noted: Option<Arc<DesiredObject>>,
+    /// Its state at the last comparison, if that has left a note about all of it.
+    noted_whole: Option<Arc<DesiredObject>>,
+}
+
+impl super::Comparisons {
+    /// Takes the state that an unwritten edit has left.
+    pub(in crate::state) fn note_edit(&mut self, edit: &model::Edit) {
+        for live in self.live.each_mut(edit.id()) {
+            live.noted = Some(Arc::clone(edit.object()));
+        }
+    }
 }
 
 impl LiveObjects {
@@ -65,6 +78,18 @@ impl LiveObjects {
         mark.zip(owner).is_none_or(|(mark, owner)| mark == owner)
     }
 
+    pub(super) fn note_compared(&mut self, id: &ResourceId, notes: &[Note]) {
+        let has_whole = notes.iter().any(|note| note.fields.is_empty());
+        for live in self.each_mut(id) {
+            let noted = live
+                .noted
+                .take()
+                .unwrap_or_else(|| Arc::clone(&live.object));
+            live.noted = (!notes.is_empty()).then_some(noted);
+            live.noted_whole = has_whole.then(|| Arc::clone(&live.object));
+        }
+    }
+
     pub(super) fn note_document(&mut self, id: &ResourceId, has_document: bool) {
         for live in self.each_mut(id) {
             live.had_document = Some(has_document);
@@ -73,6 +98,14 @@ impl LiveObjects {
 }
 
 impl Live {
+    fn is_applied_since_note(&self) -> bool {
+        (self.noted.as_ref()).is_some_and(|noted| noted.applied_at() != self.object.applied_at())
+    }
+
+    fn is_changed_since_note(&self) -> bool {
+        (self.noted_whole.as_ref()).is_some_and(|noted| noted.digest() != self.object.digest())
+    }
+
     /// Returns whether it has no document, and its applier has written it since.
     fn is_output_before(&self, later: &DesiredObject) -> bool {
         self.had_document == Some(false) && self.object.applied_at() != later.applied_at()
@@ -84,6 +117,10 @@ impl Listed {
         let live = Live {
             object: Arc::clone(object),
             had_document: before.as_ref().and_then(|before| before.had_document),
+            noted: before.as_ref().and_then(|before| before.noted.clone()),
+            noted_whole: before
+                .as_ref()
+                .and_then(|before| before.noted_whole.clone()),
             is_newer_than_git: before.is_some_and(|before| {
                 before.is_newer_than_git || before.object.digest() != object.digest()
             }),
@@ -134,6 +171,12 @@ impl BranchState {
 impl TargetState {
     pub(in crate::state) fn live_object(&self, id: &ResourceId) -> Option<&Arc<DesiredObject>> {
         self.comparisons.live.object(id)
+    }
+
+    /// The same, unless the state after its last change is still to come.
+    pub(in crate::state) fn settled_state(&self, id: &ResourceId) -> Option<&Arc<DesiredObject>> {
+        self.live_object(id)
+            .filter(|_| !self.comparisons.awaiting_state.contains(id))
     }
 
     pub(in crate::state) fn live_objects(&self) -> impl Iterator<Item = &Arc<DesiredObject>> {
@@ -303,7 +346,9 @@ impl TargetState {
             kind: listed.kind.clone(),
             selector: collection.selector.clone(),
             notes: self.notes_of(id),
-            noted_states: self.noted_states.of(id),
+            is_applied_since_note: live.is_some_and(Live::is_applied_since_note),
+            is_changed_since_note: live.is_some_and(Live::is_changed_since_note),
+            has_restored_count: false,
             leftovers: Vec::new(),
             had_document: live.and_then(|live| live.had_document),
             is_newer_than_git: live.is_some_and(|live| live.is_newer_than_git),

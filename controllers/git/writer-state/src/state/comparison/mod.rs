@@ -10,7 +10,7 @@ mod undocumented;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Millis, ResourceId, TargetKey};
+use model::{FieldName, FieldPath, Millis, ResourceId, TargetKey};
 use planning::status::{Note, Subject, Unknown};
 use status_store::{FolderState, Uncompared, UncomparedCause};
 
@@ -246,7 +246,9 @@ impl BranchState {
             }
 
             let mut subjects = target.take_subjects(|id| self.changes.is_unplanned(key, id));
+            let count = FieldName::from(&FieldPath::of_keys(&["spec", "replicas"]));
             for subject in &mut subjects {
+                subject.has_restored_count = self.ledger.is_restored((key, &subject.id), &count);
                 subject.leftovers = self.applies.leftovers_of(key, &subject.id);
             }
             if !subjects.is_empty() {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::{Delivery, Now, Refusal, ResourceId};
-use status_store::{CollectionProgress, FolderState};
+use status_store::{CollectionProgress, FolderState, Unwritten};
 
 use super::{report_refused, reported};
 use crate::applier::Writable;
@@ -16,7 +16,7 @@ use crate::state::BranchState;
 use crate::state::applies::fields_of;
 use crate::state::changes::Outcome;
 use crate::state::deferred::refused_folder;
-use crate::state::unwritten::Additions;
+use crate::state::unwritten::{Additions, is_note};
 use crate::state::writes::{Draft, PendingWrite, WriteSource};
 
 impl BranchState {
@@ -88,16 +88,29 @@ impl BranchState {
     ) {
         self.applies.note_verdict(draft, &verdict, &self.targets);
         let key = draft.target_key().clone();
-        let results = verdict.results(draft.entries());
+        let mut results = verdict.results(draft.entries());
+        let with_notes = self.objects_with_notes(draft);
+        let versions = self.changes.versions(&draft.numbers);
         let additions = match self.targets.get_mut(&key) {
-            Some(target) => target.record_verdict(now, draft, (&verdict, &results)),
+            Some(target) => {
+                let (edits, plan) = ((&**draft, &versions), (&verdict, &mut results));
+                target.record_verdict(now, &mut self.ledger, edits, plan)
+            }
             // The target has left, but the outcome of its last changes is still reported.
             None => Additions::unrecorded(&verdict),
         };
         self.applies.forget_marks(&key, &additions.undone);
         self.targets.revisit_new_objects(&verdict);
         self.changes
-            .note_verdict(draft, (&verdict, results), &additions);
+            .note_verdict(draft, (&verdict, results), (&additions, &with_notes));
+        let mut refused = verdict.refused.keys();
+        let has_only_undone = refused.all(|id| additions.only_undone.contains(id));
+        if let Some(failure) = describe_refusals(verdict.refused.values())
+            && has_only_undone
+            && verdict.details.left_out.is_empty()
+        {
+            self.saves.excuse(draft.id, &failure);
+        }
         let omitted = verdict
             .details
             .omitted
@@ -169,6 +182,17 @@ impl BranchState {
                 self.settle_write(draft.id, &key, numbers, &Outcome::NoCommit { has_refusals });
             }
         }
+    }
+
+    /// Returns the objects of a commit window that already have an unwritten edit, in a folder that people own.
+    fn objects_with_notes(&self, draft: &Draft) -> BTreeSet<ResourceId> {
+        let target = self.targets.get(draft.target_key());
+        let is_unwritten = |it: &Unwritten| is_note(it) && !it.refusal.waits;
+        let has_note = |id: &&ResourceId| {
+            target.is_some_and(|it| it.is_compared() && it.record.has(id, is_unwritten))
+        };
+        let objects = draft.entries().iter().map(Delivery::object_id);
+        objects.filter(has_note).cloned().collect()
     }
 
     /// Takes a window that needs no commit, and returns the changes to settle. In a shared folder, one that counts on an

@@ -23,6 +23,7 @@ impl BranchState {
         self.saves.note_refusals(&outcome);
         let parent = self.parent.as_ref();
         self.applies.note_tip(now, &outcome, parent);
+        self.stop_awaiting_outdated(&outcome);
         if let Some(commit) = outcome.lost {
             self.targets.resync_overlapping(&FolderPath::root());
             let branch = self.identity.key.clone();

@@ -89,6 +89,7 @@ impl BranchState {
         let Some(target) = self.targets.get_mut(&write.target.key) else {
             return;
         };
+        let versions = self.changes.versions(&write.numbers);
         for id in &write.objects {
             target.uncompared.remove(id);
             target.compare(id);
@@ -108,11 +109,12 @@ impl BranchState {
                     ..entries::found(now, kind, refusal.clone())
                 };
                 let mut changes = write.window.iter().flat_map(|window| window.entries());
-                match changes.find(|change| change.object_id() == id) {
+                let change = changes.find(|change| change.object_id() == id);
+                match change.zip(versions.get(id)) {
                     _ if !target.is_compared() => drop(target.record.insert(entry)),
-                    Some(change) => {
-                        let fields = entries::field_names(&change.change);
-                        target.note_change(change, Some(Unwritten { fields, ..entry }));
+                    Some(edits) => {
+                        let fields = entries::field_names(&edits.0.change);
+                        target.add_note_of(&mut self.ledger, edits, Unwritten { fields, ..entry });
                     }
                     None => target.add_note(entry),
                 }

@@ -212,7 +212,7 @@ impl BranchState {
         }
         objects
             .iter()
-            .for_each(|id| self.applies.forget_round_trips(key, id));
+            .for_each(|id| self.ledger.stop_awaiting((key, id)));
     }
 
     fn note_held(&mut self, numbers: &Numbers, entry: &Unwritten) {
@@ -290,7 +290,7 @@ impl BranchState {
                 let before = std::mem::replace(&mut draft.id, self.writes.new_id());
                 self.saves.renumber(before, draft.id);
                 self.evictions.renumber(before, draft.id);
-                self.applies.record_deferred(&draft);
+                self.await_deferred(&draft);
             }
             self.writes.drafts.push_back(Arc::new(draft));
         }

@@ -340,10 +340,7 @@ impl BranchState {
                 {
                     target.request_write_of(id);
                 }
-                running
-                    .drafts
-                    .iter()
-                    .for_each(|it| self.applies.record_deferred(it));
+                running.drafts.iter().for_each(|it| self.await_deferred(it));
             }
         }
         // A publication covers every pending write up to its last one.

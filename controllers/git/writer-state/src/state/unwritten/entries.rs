@@ -5,6 +5,7 @@ use model::{
     RefusalScope, ResourceId,
 };
 use planning::status::NAMED_FIELDS;
+use status_store::ledger::Unreturned;
 use status_store::{Unwritten, UnwrittenKind};
 
 const ACKNOWLEDGE: &str = "set the annotation reconcile.configbutler.ai/requestedAt on the GitTarget, which also commits the edits that differ from Git";
@@ -38,15 +39,11 @@ pub(crate) fn observed(
 }
 
 /// Returns the first fields that a change is restricted to.
-pub(crate) fn field_names(change: &Change) -> Vec<String> {
+pub(crate) fn field_names(change: &Change) -> Vec<FieldName> {
     let Change::Upsert { object, .. } = change else {
         return Vec::new();
     };
-    first_fields(
-        named_fields(object, NAMED_FIELDS + 1)
-            .into_iter()
-            .map(String::from),
-    )
+    first_fields(named_fields(object, NAMED_FIELDS + 1).into_iter())
 }
 
 /// Returns a name for each of the first fields of an edit, before the text check of a plan.
@@ -67,7 +64,7 @@ pub fn named_fields(edit: &Edit, limit: usize) -> Vec<FieldName> {
     names
 }
 
-pub(super) fn first_fields(names: impl Iterator<Item = String>) -> Vec<String> {
+pub(super) fn first_fields(names: impl Iterator<Item = FieldName>) -> Vec<FieldName> {
     names
         .filter(|name| !name.is_empty())
         .take(NAMED_FIELDS)
@@ -243,21 +240,16 @@ pub(super) fn reverted(now: Now, mut note: Unwritten) -> Unwritten {
     }
 }
 
-pub(crate) fn not_applied(
-    now: Now,
-    id: &ResourceId,
-    fields: impl Iterator<Item = String>,
-    author: &Author,
-) -> Unwritten {
+pub(crate) fn not_applied(now: Now, edit: Unreturned) -> Unwritten {
     let refusal = refusal(
         RefusalCode::NotApplied,
-        Some(id),
+        Some(&edit.object),
         "the applier reverted an edit, and applying its commit did not bring it back",
         "repeat the edit, or change the applier's setting that overrides it",
     );
     Unwritten {
-        fields: first_fields(fields),
-        author: author.clone(),
+        fields: first_fields(edit.names.into_iter()),
+        author: edit.author,
         ..found(now, UnwrittenKind::Fields, acknowledgeable(refusal))
     }
 }

@@ -1,16 +1,16 @@
 //! The record of what differs between the cluster and a folder, and is not written.
 //!
 //! [`record`] stores the entries and [`entries`] words them. [`planned`] takes the planner's results. In a folder that
-//! people own, those are [`notes`] that a comparison ends, and [`lost`] lists what no comparison shows. This file has
-//! the other rules by which entries begin and end.
+//! people own, those are [`notes`] that a comparison or their [`fates`] end, and [`lost`] lists what no comparison shows.
+//! This file has the other rules by which entries begin and end.
 
 pub(super) mod entries;
+mod fates;
 mod lost;
 mod notes;
 mod opaque;
 mod planned;
 mod record;
-mod undone;
 
 use std::collections::BTreeSet;
 
@@ -20,16 +20,20 @@ use status_store::{Unwritten, UnwrittenKind};
 
 use super::TargetState;
 use crate::applier::Writable;
+use fates::can_be_undone;
 pub(super) use lost::Lost;
-pub(super) use notes::{NotedStates, is_note};
+pub(super) use notes::is_note;
 pub(super) use opaque::Baselines;
 pub(super) use planned::Additions;
 pub(super) use record::Record;
-pub(super) use undone::{FirstValues, is_applied_elsewhere};
 
 /// Returns whether each plan of the whole object decides about the entry again.
 pub(super) fn is_planned(entry: &Unwritten) -> bool {
     matches!(entry.kind, UnwrittenKind::Refused | UnwrittenKind::Omitted)
+}
+
+fn is_applied_elsewhere(entry: &Unwritten) -> bool {
+    entry.refusal.code == RefusalCode::AppliedElsewhere && is_note(entry)
 }
 
 /// Returns whether the entry is about a document that is kept as it is, and so ends with that document.
@@ -51,8 +55,7 @@ impl TargetState {
                 | (UnwrittenKind::Fields, Change::Remove { .. }) => true,
                 (UnwrittenKind::Fields, Change::Upsert { object, .. }) => {
                     let replaced = super::applies::Replaced::by(&delivery.change);
-                    let is_changed =
-                        |field: &String| replaced.ends(field, model::FieldPath::overlaps_text);
+                    let is_changed = |field| replaced.ends(field, model::FieldName::overlaps);
                     object.changed_fields().is_some()
                         && !entry.fields.is_empty()
                         && entry.fields.iter().all(is_changed)
@@ -65,7 +68,7 @@ impl TargetState {
     /// Takes a change that is dropped because the target is suspended. Returns whether the folder must be scanned.
     pub(super) fn note_suspended(&mut self, now: Now, delivery: &Delivery) -> bool {
         match self.is_compared() {
-            true => drop(self.note_change(delivery, None)),
+            true => self.compare(delivery.object_id()),
             false => self.supersede_unwritten(delivery),
         }
         // The snapshot after the suspension writes every other change.
@@ -93,28 +96,20 @@ impl TargetState {
         ))
     }
 
-    /// Takes a change whose writer is not known to be an editor. Returns whether its report is news.
-    pub(super) fn note_unlisted(
-        &mut self,
+    /// Returns the note for a change whose writer is not known to be an editor, if it needs one.
+    pub(super) fn note_for_unlisted(
+        &self,
         now: Now,
         delivery: &Delivery,
         refusal: Refusal,
-    ) -> bool {
+    ) -> Option<Unwritten> {
         let (kind, refusal) = match &delivery.change {
-            Change::Upsert { object, .. } if object.other_applier().is_some() => return false,
+            Change::Upsert { object, .. } if object.other_applier().is_some() => return None,
             Change::Upsert { .. } => (UnwrittenKind::Omitted, refusal),
-            Change::Remove { .. } if self.config.prune == PruneMode::Never => return false,
+            Change::Remove { .. } if self.config.prune == PruneMode::Never => return None,
             Change::Remove { .. } => (UnwrittenKind::Deletion, entries::acknowledgeable(refusal)),
         };
-        // One Event stands for all writes, so that a busy controller causes no flood.
-        let was_reported = self
-            .record
-            .has(delivery.object_id(), |it| it.refusal.code == refusal.code);
-        self.note_change(
-            delivery,
-            Some(entries::observed(now, kind, refusal, delivery)),
-        );
-        !was_reported
+        Some(entries::observed(now, kind, refusal, delivery))
     }
 
     /// Returns whether people own the folder, and only its objects show which commits are applied.
@@ -231,7 +226,6 @@ impl TargetState {
         let elsewhere = self
             .record
             .resolve_all(|it| is_compared && is_applied_elsewhere(it));
-        self.first_values.clear();
 
         // Without its entry, the next sweep would carry a withheld removal out.
         let sweeps = self.config.prune == PruneMode::Always;

@@ -1,54 +1,20 @@
 //! The notes that unwritten edits leave in a folder that people own: field, reason, author and time.
 //!
-//! A note is an entry of the record from the start. The [comparison](crate::state::comparison) of its object then
-//! keeps the fields that still differ.
+//! A note is an entry of the record from the start. It loses a field when the [ledger](super::fates) says that a later
+//! write has changed that, or when the [comparison](crate::state::comparison) finds that it agrees with Git.
 
-use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use model::{Change, Delivery, DesiredObject, FieldPath, Now, RefusalCode, ResourceId};
+use model::{Change, Delivery, FieldName, Now, RefusalCode, ResourceId};
 use planning::status::Note;
+use status_store::ledger::{Ledger, NotedField};
 use status_store::{Cause, Unwritten, UnwrittenKind};
 
 use super::entries;
 use crate::effect::{LiveReference, Occurrence};
 use crate::message::UnwatchedEdit;
 use crate::state::TargetState;
-use crate::state::applies::{Replaced, fields_of};
-
-/// For each field with a note, the state of its object at that time. It shows whether the field has changed again.
-#[derive(Debug, Clone, Default)]
-pub(in crate::state) struct NotedStates(BTreeMap<ResourceId, BTreeMap<String, Arc<DesiredObject>>>);
-
-impl NotedStates {
-    pub(in crate::state) fn of(&self, id: &ResourceId) -> BTreeMap<String, Arc<DesiredObject>> {
-        self.0.get(id).cloned().unwrap_or_default()
-    }
-
-    /// Keeps the states for these notes. One that has none yet, as after a restart, gets the live state.
-    pub(in crate::state) fn keep(
-        &mut self,
-        id: &ResourceId,
-        notes: &[Note],
-        live: Option<&Arc<DesiredObject>>,
-    ) {
-        let mut known = self.0.remove(id).unwrap_or_default();
-        let Some(live) = live.filter(|_| !notes.is_empty()) else {
-            return;
-        };
-        let mut states = BTreeMap::new();
-        for note in notes {
-            for name in &note.fields {
-                let state = known.remove(name).unwrap_or_else(|| Arc::clone(live));
-                states.entry(name.clone()).or_insert(state);
-            }
-            if note.fields.is_empty() {
-                states.insert(String::new(), Arc::clone(live));
-            }
-        }
-        self.0.insert(id.clone(), states);
-    }
-}
 
 /// Returns whether an entry is a note, if people own its folder. The others are found by a comparison, a watch or a push.
 pub(in crate::state) fn is_note(entry: &Unwritten) -> bool {
@@ -68,36 +34,21 @@ impl TargetState {
         notes.map(note).collect()
     }
 
-    /// Takes a user's change, which replaces what earlier ones have left in its fields. Returns whether its note is news.
-    pub(in crate::state) fn note_change(
+    /// Adds the note that a change has left. It stands for the edits with these resourceVersions, which the ledger has.
+    /// Returns whether it is news.
+    pub(in crate::state) fn add_note_of(
         &mut self,
-        change: &Delivery,
-        note: Option<Unwritten>,
+        ledger: &mut Ledger,
+        (change, versions): (&Delivery, &RangeInclusive<u64>),
+        mut note: Unwritten,
     ) -> bool {
         let id = change.object_id();
-        let mut note = note;
-        note.iter_mut().for_each(|it| it.refusal.fields.clear());
-        let reason = note.as_ref().map(|note| (note.kind, note.refusal.code));
-        let was_reported = note
-            .as_ref()
-            .is_some_and(|note| self.record.has(id, |known| known.refusal == note.refusal));
-        self.end_notes(change, |known| {
-            Some((known.kind, known.refusal.code)) != reason
-        });
-        self.compare(id);
-
-        let Some(note) = note else {
-            return false;
-        };
+        note.refusal.fields.clear();
+        let was_reported = self.record.has(id, |known| known.refusal == note.refusal);
         if let Change::Upsert { object, .. } = &change.change {
-            let state = Arc::new(DesiredObject::clone(object));
-            let states = self.noted_states.0.entry(id.clone()).or_default();
-            states.extend(
-                note.fields
-                    .iter()
-                    .map(|name| (name.clone(), Arc::clone(&state))),
-            );
+            self.comparisons.note_edit(object);
         }
+        ledger.note_unwritten((&self.config.key, id), versions, &note);
         self.add_note(note);
         !was_reported
     }
@@ -126,58 +77,40 @@ impl TargetState {
         self.compare(&id);
     }
 
-    /// Takes fields out of an object's matching notes, and ends a note with its last field.
+    /// Takes fields out of an object's matching notes, and ends a note with its last field. The empty name ends one
+    /// about the whole object.
     pub(super) fn end_noted_fields(
         &mut self,
         id: &ResourceId,
-        names: &[String],
+        ends: impl Fn(&FieldName) -> bool,
         matches: impl Fn(&Unwritten) -> bool,
     ) {
-        let names_one = |note: &Unwritten| note.fields.iter().any(|name| names.contains(name));
-        for note in self.record.resolve(id, |it| matches(it) && names_one(it)) {
+        let loses_one = |note: &Unwritten| NotedField::all_of(note).any(|it| ends(it.name));
+        for note in self
+            .record
+            .resolve(id, |it| is_note(it) && matches(it) && loses_one(it))
+        {
             let mut note = Arc::unwrap_or_clone(note);
-            note.fields.retain(|name| !names.contains(name));
-            if !note.fields.is_empty() {
+            note.fields.retain(|name| !ends(name));
+            if !note.fields.is_empty() && !note.is_deletion {
                 self.record.insert(note);
             }
         }
     }
 
-    fn end_notes(&mut self, change: &Delivery, matches: impl Fn(&Unwritten) -> bool) {
-        let is_whole = fields_of(&change.change) == [FieldPath::default()];
-        let replaced = Replaced::by(&change.change);
-
-        let id = change.object_id();
-        // A change is planned after its commit window, so a later one may have left its note already.
-        let states = self.noted_states.of(id);
-        let version = |text: &str| text.parse::<u128>().ok();
-        let is_later = |name: &String| {
-            let noted = states
-                .get(name)
-                .and_then(|state| version(state.resource_version()));
-            noted
-                .zip(version(change.change.resource_version()))
-                .is_some_and(|(noted, own)| noted > own)
-        };
-
-        for note in self.record.resolve(id, |it| is_note(it) && matches(it)) {
-            let mut fields = note.fields.clone();
-            fields.retain(|name| is_later(name) || !replaced.ends(name, FieldPath::overlaps_text));
-            let is_left = !fields.is_empty() || note.fields.is_empty();
-            if is_left && !is_whole && !note.is_deletion {
-                self.record.insert(Unwritten {
-                    fields,
-                    ..Unwritten::clone(&note)
-                });
-            }
-        }
-    }
-
     /// Takes what a snapshot's plan says about an object. An edit that was seen is better known, and keeps its note.
-    pub(super) fn note_found(&mut self, mut found: Unwritten) -> bool {
+    pub(super) fn note_found(&mut self, ledger: &Ledger, mut found: Unwritten) -> bool {
         let Some(id) = found.refusal.object.clone() else {
             return false;
         };
+        // The mark of a field stays when its value is put back, so every snapshot refuses it again.
+        if super::can_be_undone(found.refusal.code) && !found.fields.is_empty() {
+            let place = (&self.config.key, &id);
+            found.fields.retain(|name| !ledger.is_restored(place, name));
+            if found.fields.is_empty() {
+                return false;
+            }
+        }
         let code = found.refusal.code;
         let is_doubt = matches!(
             code,
@@ -185,11 +118,12 @@ impl TargetState {
         );
         let is_news = !self.record.has(&id, |known| known.refusal.code == code);
 
-        // The planner has been asked again, and may have another reason now.
+        // The planner has been asked again, and may have another reason now. It gives one for the whole object, so a
+        // reason that is known says nothing about the fields of the other notes.
         let is_replaced = |known: &Unwritten| {
             let is_retried =
                 super::is_planned(known) && super::super::snapshots::is_retried(&known.refusal);
-            is_note(known) && (known.refusal.code == code || (is_retried && !is_doubt))
+            is_note(known) && (known.refusal.code == code || (is_retried && is_news && !is_doubt))
         };
         let replaced = self.record.resolve(&id, is_replaced);
         for known in &replaced {
@@ -204,7 +138,7 @@ impl TargetState {
         }
 
         let notes = self.notes_of(&id);
-        let is_noted = |name: &String| {
+        let is_noted = |name: &FieldName| {
             notes
                 .iter()
                 .any(|note| note.fields.is_empty() || note.fields.contains(name))
@@ -215,33 +149,6 @@ impl TargetState {
             return is_news;
         }
         false
-    }
-
-    /// Lists an edit that was reverted before it reached Git. No comparison shows that any more.
-    pub(in crate::state) fn note_reverted(
-        &mut self,
-        now: Now,
-        note: Unwritten,
-        live: Option<&DesiredObject>,
-    ) {
-        use RefusalCode::{
-            GitMayBeAhead, HistoryUnavailable, MissingField, NotApplied, Paused, RemovalWithheld,
-            UnknownEditor,
-        };
-        let was_an_edit = match note.refusal.code {
-            // These were meant to be temporary, are in Git, or are not known to be a person's.
-            Paused | NotApplied | UnknownEditor | HistoryUnavailable | MissingField => false,
-            RemovalWithheld | GitMayBeAhead => note.author.is_person(),
-            // One that waits is still written.
-            _ => !note.refusal.waits,
-        };
-        if was_an_edit {
-            let live = live.map(|live| (Arc::clone(live.served()), live.uid().cloned()));
-            self.add_loss(
-                entries::reverted(now, note),
-                live.map(|(served, uid)| LiveReference { served, uid }),
-            );
-        }
     }
 
     /// Lists an edit of a deployed object that no watch captures.
@@ -257,13 +164,19 @@ impl TargetState {
             fields: edit.fields,
             ..entries::found(now, UnwrittenKind::Fields, refusal)
         };
-        self.add_loss(entry, Some(edit.live));
+        self.add_loss(entry, None, Some(edit.live));
     }
 
-    pub(in crate::state) fn add_loss(&mut self, entry: Unwritten, live: Option<LiveReference>) {
+    pub(in crate::state) fn add_loss(
+        &mut self,
+        entry: Unwritten,
+        cause: Option<Cause>,
+        live: Option<LiveReference>,
+    ) {
         self.lost.news.push(Occurrence::Lost {
             target: self.config.key.clone(),
             refusal: entry.refusal.clone(),
+            cause,
             live: live.filter(|_| self.config.capture.edits_only),
         });
         self.lost.add(entry);

@@ -1,16 +1,20 @@
 //! Updates the record with the result of planning a draft.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use model::{Delivery, Now, Operation, Refusal, RefusalCode, ResourceId, Snapshot};
+use model::{
+    Delivery, FieldName, FieldPath, Now, Operation, Refusal, RefusalCode, ResourceId, Snapshot,
+};
+use status_store::ledger::Ledger;
 use status_store::{Unwritten, UnwrittenKind};
 
-use super::undone::{is_not_from_git, is_unwritten_edit};
-use super::{entries, is_planned};
+use super::{can_be_undone, entries, is_planned};
 use crate::cycle::DraftPlan;
-use crate::results::{ObjectResult, WindowResults};
+use crate::results::{FieldResult, ObjectResult, WindowResults};
 use crate::state::applies::fields_of;
+use crate::state::changes::Versions;
 use crate::state::{Draft, DraftKind, TargetState};
 
 /// What a draft has added to the record.
@@ -22,12 +26,10 @@ pub(in crate::state) struct Additions {
     pub(in crate::state) opaque_edits: BTreeMap<ResourceId, Unwritten>,
     /// The objects of other appliers whose edits are all undone.
     pub(in crate::state) undone: Vec<ResourceId>,
-    /// The objects that have the values again which their applier supplies. A further edit of those is still refused.
-    pub(in crate::state) restored: BTreeSet<ResourceId>,
-    /// The objects that already had an unwritten edit, in a folder that people own.
-    pub(in crate::state) edited_before: BTreeSet<ResourceId>,
     /// The objects whose change is written, and whose omission is an earlier change's.
     standing: BTreeSet<ResourceId>,
+    /// The objects of which the plan refuses only what their change has put back.
+    pub(in crate::state) only_undone: BTreeSet<ResourceId>,
 }
 
 impl Additions {
@@ -40,28 +42,13 @@ impl Additions {
     }
 
     /// Makes an object's result fit what the record knows of its earlier changes.
-    pub(in crate::state) fn amend(
-        &self,
-        id: &ResourceId,
-        verdict: &DraftPlan,
-        result: &mut ObjectResult,
-    ) {
-        if self.omission(verdict, id).is_none() {
+    pub(in crate::state) fn amend(&self, id: &ResourceId, result: &mut ObjectResult) {
+        if self.standing.contains(id) {
             result.omitted.clear();
         }
         if let Some(opaque) = self.opaque_edits.get(id) {
             result.omitted.push(opaque.refusal.clone());
-            let names = opaque.fields.iter().map(|name| name.as_str().into());
-            result.differing.splice(..0, names);
-        }
-        if self.restored.contains(id) {
-            for refusals in [
-                &mut result.refused,
-                &mut result.omitted,
-                &mut result.of_fields,
-            ] {
-                refusals.retain(|refusal| refusal.code != RefusalCode::SuppliedByApplier);
-            }
+            result.differing.splice(..0, opaque.fields.iter().cloned());
         }
     }
 
@@ -75,7 +62,7 @@ impl Additions {
             .details
             .omitted
             .get(id)
-            .filter(|_| !self.standing.contains(id))
+            .filter(|_| !self.standing.contains(id) && !self.only_undone.contains(id))
     }
 }
 
@@ -87,7 +74,6 @@ struct Planned<'a> {
     /// `None` in a snapshot.
     change: Option<&'a Delivery>,
     verdict: &'a DraftPlan,
-    results: &'a WindowResults,
 }
 
 impl Planned<'_> {
@@ -98,30 +84,11 @@ impl Planned<'_> {
         };
         let details = &self.verdict.details;
         if let Some(fields) = details.fields.get(self.id) {
-            entry.fields.clone_from(fields);
+            entry.fields = fields.iter().map(|name| name.as_str().into()).collect();
         } else if let Some(checked) = details.checked.get(self.id) {
-            entry.fields = entries::first_fields(checked.iter().map(|it| it.name.to_string()));
+            entry.fields = entries::first_fields(checked.iter().map(|it| it.name.clone()));
         }
         entry
-    }
-
-    /// Returns the names of the fields of a change that the plan refuses, each with its refusal, and of all others.
-    fn unwritten_and_written(self, change: &Delivery) -> (Vec<(String, Refusal)>, Vec<String>) {
-        let (mut unwritten, mut written) = (Vec::new(), Vec::new());
-        let Some(result) = self.results.0.get(self.id) else {
-            return (unwritten, written);
-        };
-        let names = match result.checked.is_empty() {
-            true => entries::field_names(&change.change),
-            false => Vec::from_iter(result.checked.iter().map(|it| it.name.to_string())),
-        };
-        for (name, path) in names.into_iter().zip(fields_of(&change.change)) {
-            match result.refusal_of(&path) {
-                Some(refusal) => unwritten.push((name, refusal.clone())),
-                None => written.push(name),
-            }
-        }
-        (unwritten, written)
     }
 
     /// Returns the entry that the planner's result calls for.
@@ -139,9 +106,29 @@ impl Planned<'_> {
     }
 }
 
+/// Returns the names of the fields of a change that its plan refuses, each with its refusal, and of the written ones.
+fn unwritten_and_written(
+    change: &Delivery,
+    result: &ObjectResult,
+) -> (Vec<(FieldName, Refusal)>, Vec<FieldName>) {
+    let (mut unwritten, mut written) = (Vec::new(), Vec::new());
+    let names = match result.checked.is_empty() {
+        true => entries::field_names(&change.change),
+        false => Vec::from_iter(result.checked.iter().map(|it| it.name.clone())),
+    };
+    for (name, path) in names.into_iter().zip(fields_of(&change.change)) {
+        match result.refusal_of(&path) {
+            Some(_) if result.restored.contains(&path) => {}
+            Some(refusal) => unwritten.push((name, refusal.clone())),
+            None => written.push(name),
+        }
+    }
+    (unwritten, written)
+}
+
 /// Gives a note the refused fields that have its reason. Returns a note for each other field.
-fn split_by_reason(note: &mut Unwritten, refused: Vec<(String, Refusal)>) -> Vec<Unwritten> {
-    let has_its_reason = |(_, refusal): &(String, Refusal)| refusal.code == note.refusal.code;
+fn split_by_reason(note: &mut Unwritten, refused: Vec<(FieldName, Refusal)>) -> Vec<Unwritten> {
+    let has_its_reason = |(_, refusal): &(FieldName, Refusal)| refusal.code == note.refusal.code;
     // A note that waits is about the whole edit, and so is one that no field has for its reason.
     let is_whole = note.refusal.waits || !refused.iter().any(has_its_reason);
     let (own, others): (Vec<_>, Vec<_>) = refused
@@ -152,7 +139,7 @@ fn split_by_reason(note: &mut Unwritten, refused: Vec<(String, Refusal)>) -> Vec
     if !names.is_empty() {
         note.fields = names;
     }
-    let note_of = |(name, refusal): (String, Refusal)| Unwritten {
+    let note_of = |(name, refusal): (FieldName, Refusal)| Unwritten {
         fields: vec![name],
         refusal: Refusal {
             fields: Vec::new(),
@@ -167,8 +154,9 @@ impl TargetState {
     pub(in crate::state) fn record_verdict(
         &mut self,
         now: Now,
-        draft: &Draft,
-        (verdict, results): (&DraftPlan, &WindowResults),
+        ledger: &mut Ledger,
+        (draft, versions): (&Draft, &Versions),
+        (verdict, results): (&DraftPlan, &mut WindowResults),
     ) -> Additions {
         let mut additions = Additions::default();
         self.keep_writable(draft, verdict);
@@ -195,10 +183,10 @@ impl TargetState {
                 id,
                 change,
                 verdict,
-                results,
             };
             if self.is_compared() {
-                self.note_planned(planned, &mut additions);
+                let edits = versions.get(id).zip(results.0.get_mut(id));
+                self.note_planned(ledger, planned, edits, &mut additions);
                 continue;
             }
             self.record_object(planned, &mut additions);
@@ -212,45 +200,93 @@ impl TargetState {
     }
 
     /// Leaves a note of what the plan has not written, in a folder that people own.
-    fn note_planned(&mut self, planned: Planned<'_>, additions: &mut Additions) {
+    fn note_planned(
+        &mut self,
+        ledger: &mut Ledger,
+        planned: Planned<'_>,
+        edits: Option<(&RangeInclusive<u64>, &mut ObjectResult)>,
+        additions: &mut Additions,
+    ) {
         // A comparison would end this note only after the other target's commit is deployed.
         if planned.verdict.details.is_left_to_other_target(planned.id) {
             let is_ambiguous = |it: &Unwritten| it.refusal.code == RefusalCode::AmbiguousTarget;
             self.record.resolve(planned.id, is_ambiguous);
         }
 
-        let mut note = planned.unwritten();
-        let refusal = note.as_ref().map(|note| note.refusal.clone());
-        let is_news = match (planned.change, &mut note) {
-            (Some(change), note) => {
-                // The plan may name other fields too, and an earlier edit of those has its own reason.
-                let (edited, written) = planned.unwritten_and_written(change);
-                // While this change waited for its chart, its note named all of its fields.
-                let waited = |note: &Unwritten| super::is_note(note) && note.refusal.waits;
-                self.end_noted_fields(planned.id, &written, waited);
-                let others = note.as_mut().map(|note| split_by_reason(note, edited));
-                let others = others.unwrap_or_default();
-                if self.record.has(planned.id, is_unwritten_edit) {
-                    additions.edited_before.insert(planned.id.clone());
-                }
-                let is_elsewhere = note.as_ref().is_some_and(super::is_applied_elsewhere);
-                let may_undo = note.iter().chain(&others).any(is_not_from_git);
-                let noted = self.unwritten_fields(planned.id);
-                let is_news = self.note_change(change, note.take());
-                others.into_iter().for_each(|note| self.add_note(note));
-                let is_undone = may_undo && self.end_undone(change, &noted);
-                if is_undone && is_elsewhere {
+        let note = planned.unwritten();
+        let news = match planned.change.zip(edits) {
+            Some((change, (versions, result))) => {
+                let news = self.note_edits(ledger, (change, versions), note, result);
+                let is_elsewhere = |it: &Refusal| it.code == RefusalCode::AppliedElsewhere;
+                let mut restored = result.restored.iter();
+                let has_undone = restored.any(|it| result.refusal_of(it).is_some_and(is_elsewhere));
+                if has_undone && !self.record.has(planned.id, super::is_applied_elsewhere) {
                     additions.undone.push(planned.id.clone());
-                } else if is_undone {
-                    additions.restored.insert(planned.id.clone());
                 }
-                is_news && !is_undone
+                let is_accepted = |path: &FieldPath| result.of_field(path) == FieldResult::Accepted;
+                if !result.restored.is_empty() && fields_of(&change.change).iter().all(is_accepted)
+                {
+                    additions.only_undone.insert(planned.id.clone());
+                }
+                news
             }
-            (None, note) => note.take().is_some_and(|note| self.note_found(note)),
+            None => note.and_then(|note| {
+                let refusal = note.refusal.clone();
+                self.note_found(ledger, note).then_some(refusal)
+            }),
         };
-        if let Some(refusal) = refusal.filter(|_| is_news) {
+        if let Some(refusal) = news {
             self.announce_refusal(refusal, additions);
         }
+    }
+
+    /// Leaves a note for each reason that fields of a change have. Returns the refusal of its object, if that is news.
+    fn note_edits(
+        &mut self,
+        ledger: &mut Ledger,
+        edits: (&Delivery, &RangeInclusive<u64>),
+        note: Option<Unwritten>,
+        result: &mut ObjectResult,
+    ) -> Option<Refusal> {
+        let (change, id) = (edits.0, edits.0.object_id());
+        let is_undoable = |path: &FieldPath| {
+            result
+                .refusal_of(path)
+                .is_some_and(|it| can_be_undone(it.code))
+        };
+        result.restored = self.end_restored(ledger, edits, is_undoable);
+        // The plan may name other fields too, and an earlier edit of those has its own reason.
+        let (unwritten, written) = unwritten_and_written(change, result);
+        let is_undone = unwritten.is_empty() && !result.restored.is_empty();
+        let mut note = note.filter(|_| !is_undone);
+        // The object's reason may be only that of a restored field.
+        if let (Some(note), Some((_, first))) = (&mut note, unwritten.first())
+            && !result.restored.is_empty()
+        {
+            note.refusal = first.clone();
+        }
+
+        // An earlier plan of this change may have left a note, as while it waited for its chart.
+        let is_all_written = note.is_none() && fields_of(&change.change) == [FieldPath::default()];
+        let is_written = |name: &FieldName| {
+            (is_all_written || written.contains(name))
+                && !ledger.is_noted_after((&change.target, id), *edits.1.end(), name)
+        };
+        self.end_noted_fields(id, is_written, |_| true);
+        self.end_noted_fields(
+            id,
+            |name| name.is_empty() && note.is_none(),
+            |it| it.refusal.waits,
+        );
+        self.compare(id);
+
+        let mut note = note?;
+        let (refusal, further) = (note.refusal.clone(), split_by_reason(&mut note, unwritten));
+        let is_news = self.add_note_of(ledger, edits, note);
+        for note in further {
+            self.add_note_of(ledger, edits, note);
+        }
+        is_news.then_some(refusal)
     }
 
     fn announce_refusal(&mut self, refusal: Refusal, additions: &mut Additions) {
@@ -314,7 +350,7 @@ impl TargetState {
         };
         let refusal = entries::acknowledgeable(values.refusal.clone());
         let entry = Unwritten {
-            fields: entries::first_fields(comparison.edited.into_iter()),
+            fields: entries::first_fields(comparison.edited.into_iter().map(FieldName::from)),
             ..planned.entry(UnwrittenKind::Fields, refusal.clone())
         };
         if comparison.is_new {

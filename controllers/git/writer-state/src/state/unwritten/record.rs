@@ -1,6 +1,6 @@
 //! The entries of one target, and their published summary.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::{Author, Gap, RefusalCode, ResourceId};
@@ -20,6 +20,8 @@ pub(crate) struct Record {
     is_restored: bool,
     view: Arc<UnwrittenView>,
     is_view_stale: bool,
+    /// The objects whose entries have changed in this step.
+    changed: BTreeSet<ResourceId>,
 }
 
 /// Returns whether an entry may take its field names from a change, without the text check of a plan.
@@ -55,6 +57,7 @@ impl Record {
             self.to_store -= usize::from(known.must_be_stored());
         }
         self.to_store += usize::from(entry.must_be_stored());
+        self.changed.extend(entry.refusal.object.clone());
         group.insert(entry.refusal.object.clone(), Arc::new(entry));
         self.is_view_stale = true;
         is_news
@@ -102,7 +105,13 @@ impl Record {
         });
         self.to_store -= removed.iter().filter(|it| it.must_be_stored()).count();
         self.is_view_stale |= !removed.is_empty();
+        let objects = removed.iter().filter_map(|it| it.refusal.object.clone());
+        self.changed.extend(objects);
         removed
+    }
+
+    pub(in crate::state) fn take_changed(&mut self) -> BTreeSet<ResourceId> {
+        std::mem::take(&mut self.changed)
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -184,7 +193,7 @@ impl Record {
             Arc::make_mut(entry)
                 .fields
                 .iter_mut()
-                .for_each(manifests::text_check::mask_unchecked);
+                .for_each(|name| name.mask(manifests::text_check::mask_unchecked));
         }
         let counts = self.groups.iter().map(|(key, group)| (*key, group.len()));
         self.view = Arc::new(UnwrittenView {

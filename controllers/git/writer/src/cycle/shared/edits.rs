@@ -333,7 +333,7 @@ fn with_refused_fields(object: &Edit, known: &[Leftover]) -> Option<Edit> {
         .filter(|field| {
             known
                 .iter()
-                .any(|it| it.object == *object.id() && field.overlaps_text(&it.field))
+                .any(|it| it.object == *object.id() && it.field.overlaps(field))
         })
         .filter(|field| object.unproven().all(|old| !old.field.overlaps(field)));
 

@@ -267,7 +267,11 @@ fn a_snapshot_remembers_the_edited_fields_of_a_removed_document_as_refused() {
     else {
         unreachable!("the folder is refused");
     };
-    let fields = verdict.findings.refused_fields.iter().map(|it| &it.field);
+    let fields = verdict
+        .findings
+        .refused_fields
+        .iter()
+        .map(|it| it.field.as_str());
     assert_eq!(Vec::from_iter(fields), [".data.mine"]);
     assert!(!fixture.server(|server| server.has_file(X)));
 }

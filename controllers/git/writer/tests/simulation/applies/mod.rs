@@ -115,7 +115,11 @@ fn a_field_that_an_apply_cannot_remove_is_a_leftover_and_stays_out_of_git() {
         unreachable!("not one leftover: {:?}", sim.view());
     };
     assert_eq!(
-        (left.object.name.as_str(), &*left.field, &left.kept_by),
+        (
+            left.object.name.as_str(),
+            left.field.as_str(),
+            &left.kept_by
+        ),
         (
             "app",
             ".data.mine",

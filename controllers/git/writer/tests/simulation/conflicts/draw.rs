@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::run::Run;
 use super::step::{
-    Changes, Fault, HIDDEN_ARGUMENT, HIDDEN_ITEM, NEW, NOTE, Recovery, Step, TEMPORARY,
+    Changes, Fault, HIDDEN_ARGUMENT, HIDDEN_ITEM, NEW, NOTE, REPEATED, Recovery, Step, TEMPORARY,
 };
 use crate::layout::Layout;
 use crate::objects::{APP, WEB};
@@ -42,6 +42,7 @@ pub(super) struct Draw {
     /// Whether the applier skips a field, and shares the others with their editors.
     skips: bool,
     keeps_live: bool,
+    repeats_key: bool,
 }
 
 impl Draw {
@@ -53,6 +54,7 @@ impl Draw {
             is_on_call: false,
             skips: false,
             keeps_live: false,
+            repeats_key: false,
         };
         let first = draw.below(FIELDS.len());
         draw.focus = vec![
@@ -84,7 +86,25 @@ impl Draw {
         }
     }
 
+    pub(super) fn repeating(seed: u64) -> Self {
+        Self {
+            focus: vec![(WEB, "env.A"), (WEB, REPEATED), (WEB, "env.B")],
+            repeats_key: true,
+            ..Self::new(seed, seed.is_multiple_of(2))
+        }
+    }
+
     pub(super) fn setup(&mut self) -> Setup {
+        // Neither a patch nor a map of values can have a key twice.
+        if self.repeats_key {
+            return Setup {
+                repeats_key: true,
+                takes_over: self.below(3) > 0,
+                is_on_call: true,
+                ..Setup::default()
+            };
+        }
+
         let layout = self.pick(&Layout::ALL);
         let has_pipeline = self.has_conflicts && layout != Layout::Helm && self.below(3) == 0;
         let hidden = (!has_pipeline && self.below(3) == 0)
@@ -105,6 +125,7 @@ impl Draw {
             skipped,
             is_on_call: self.is_on_call,
             keeps_live: self.keeps_live && !has_pipeline,
+            repeats_key: false,
         }
     }
 

@@ -4,6 +4,7 @@
 //! row of the rule, and [`random`] gets them from [`draw`]. [`shrink`] reduces a seed that fails, and [`stored`] keeps it.
 
 mod draw;
+mod notes;
 mod parallel;
 mod random;
 mod recorder;

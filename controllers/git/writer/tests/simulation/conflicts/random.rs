@@ -50,6 +50,11 @@ fn edits_that_yield_to_commits_keep_the_rules() {
     check(seeds(100), Draw::keeping_live);
 }
 
+#[test]
+fn edits_of_a_list_with_a_repeated_key_keep_the_rules() {
+    check(seeds(30), Draw::repeating);
+}
+
 /// A fault that no longer occurs must lose its excuse.
 #[test]
 fn each_known_fault_is_listed_and_occurs_in_its_history() {
@@ -62,7 +67,6 @@ fn each_known_fault_is_listed_and_occurs_in_its_history() {
         let (seed, draw): (u64, fn(u64) -> Draw) = match fault {
             KnownFault::PipelineUndoesDeletion => (44, with_conflicts),
             KnownFault::UpgradeRefusesEdit => (91, with_conflicts),
-            KnownFault::ChartNoteNamesAgreeingField => (55, Draw::on_call),
             KnownFault::ChartIsComparedOnlyOnceApplied => (116, with_conflicts),
         };
         let occurred = play(seed, draw(seed)).known_faults;

@@ -44,6 +44,7 @@ fn field_of(path: &str) -> String {
         .strip_prefix(".env[name=\"")
         .and_then(|it| it.split_once('"'))
     {
+        Some((variable, rest)) if rest.starts_with("#2") => format!("data.env.{variable}2"),
         Some((variable, _)) => format!("data.env.{variable}"),
         None if own == path => path.trim_start_matches('.').to_owned(),
         None => format!("data{own}"),
@@ -105,7 +106,12 @@ impl Recorder {
                 .map(|id| id.name.as_str())
                 .collect(),
             reason: entry.refusal.code.to_string(),
-            fields: entry.fields.clone(),
+            fields: Vec::from_iter(
+                entry
+                    .fields
+                    .iter()
+                    .map(|it| it.as_str().replace("\"A\"#2", "\"A2\"")),
+            ),
         });
         let listed = Vec::from_iter(listed);
         Rest {

@@ -13,7 +13,8 @@ use writer::message::RecordRequest;
 use super::recorder::{Recorder, SURELY_LATE, key};
 use super::saves::Saves;
 use super::step::{
-    Changes, EXCLUDED, Fault, Recovery, SECRET, Step, TEMPORARY, changed, difference, first_objects,
+    Changes, EXCLUDED, Fault, REPEATED, Recovery, SECRET, Step, TEMPORARY, changed, difference,
+    first_objects,
 };
 use crate::cluster::{STAMP, WatchEvent};
 use crate::journal::Disk;
@@ -69,7 +70,11 @@ impl Run {
         // A release gets its hidden values from a Secret instead of a patch.
         let patched = setup.hidden.filter(|_| setup.layout != Layout::Helm);
         let build = (!setup.has_pipeline).then(|| target::build(patched));
-        let mut sim = Simulation::deployed(&first_objects(), setup);
+        let mut objects = first_objects();
+        if let Some(web) = objects.get_mut(WEB).filter(|_| setup.repeats_key) {
+            web.insert(REPEATED.to_owned(), "two".to_owned());
+        }
+        let mut sim = Simulation::deployed(&objects, setup);
         sim.sharing.builds.extend(build);
         sim.start();
         let mut run = Self {

@@ -266,7 +266,7 @@ fn a_value_that_is_written_after_a_wait_is_not_reported_with_a_refused_field() {
     let unwritten = run.sim.target_view().unwritten;
     let fields = Vec::from_iter(unwritten.entries.iter().flat_map(|entry| &entry.fields));
     assert!(
-        matches!(fields[..], [field] if field.ends_with("workingDir")),
+        matches!(fields[..], [field] if field.as_str().ends_with("workingDir")),
         "{fields:?}"
     );
 }
@@ -307,7 +307,11 @@ fn a_commit_that_the_applier_skips_outlasts_the_retry_of_another_field() {
     run.drain();
     assert_eq!(run.sim.git.tip(), release + 1);
     let marks = run.sim.shared_view().refused_fields;
-    assert!(marks.iter().any(|mark| mark.field.contains("TOKEN")));
+    assert!(
+        marks
+            .iter()
+            .any(|mark| mark.field.as_str().contains("TOKEN"))
+    );
 }
 
 #[test]
@@ -385,9 +389,12 @@ fn a_commit_that_the_applier_skips_outlasts_a_restart() {
 
         let view = run.sim.process.state.view();
         let reports = view.targets[&target::key()].unwritten.entries.iter();
-        let reports = Vec::from_iter(
-            reports.map(|entry| (entry.refusal.code.as_str(), entry.fields.join(" "))),
-        );
+        let reports = Vec::from_iter(reports.map(|entry| {
+            (
+                entry.refusal.code.as_str(),
+                Vec::from_iter(entry.fields.iter().map(model::FieldName::as_str)).join(" "),
+            )
+        }));
         assert_eq!(reports, [("GitMayBeAhead", ".data.x".to_owned())]);
     }
 

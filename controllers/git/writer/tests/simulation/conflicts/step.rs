@@ -9,6 +9,8 @@ pub(super) const NOTE: &str = "note";
 pub(super) const NEW: &str = "new";
 /// The key of [`APP`] that [`Step::Exclude`] excludes.
 pub(super) const EXCLUDED: &str = "y";
+/// The second variable that is named `A`.
+pub(super) const REPEATED: &str = "env.A2";
 pub(super) const SECRET: &str = "s3cr3t-t0k3n-4711";
 /// The value of every edit of a paused object.
 pub(super) const TEMPORARY: &str = "temporary";

@@ -40,6 +40,8 @@ pub(crate) struct Setup {
     pub(crate) is_on_call: bool,
     /// Whether its edits yield to commits as with `spec.keepLive`. No webhook protects them.
     pub(crate) keeps_live: bool,
+    /// Whether [`WEB`] lists a variable twice.
+    pub(crate) repeats_key: bool,
 }
 
 pub(crate) struct Operation {

@@ -43,6 +43,17 @@ fn format_1_is_read_whole_and_written_for_an_earlier_replica() {
     assert_eq!(world.apply("old"), "pending");
 }
 
+#[test]
+fn a_proposed_edit_keeps_the_row_that_format_1_has() {
+    let mut world = World::beside_flux();
+    world.restore(FORMAT_1.as_bytes(), None).unwrap();
+
+    let rows = world.protections.earlier_rows();
+    let described = Vec::from_iter(rows.iter().map(|row| (row.names(), row.result())));
+    let waits = status_store::ledger::EditResult::WaitsForReview;
+    assert_eq!(described, [(vec![".data.v".to_owned()], waits)]);
+}
+
 /// The last release without digests wrote this, as the leader in a rolling update. Never edit it.
 #[test]
 fn the_protections_of_an_earlier_leader_are_taken_over_without_their_values() {

@@ -156,7 +156,6 @@ impl Observed {
                 .flat_map(|window| &window.since);
             base.applied.extend(seen.commits().chain(later).cloned());
         }
-        base.overwritten.extend(self.round_trips.reverted());
         base.refused.extend(self.refused_fields.iter().cloned());
         base.paused.extend(self.paused.marks().cloned());
         base.unlisted = self.overflow.missing(&snapshot.collection);

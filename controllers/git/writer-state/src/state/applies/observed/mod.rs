@@ -16,7 +16,6 @@ use status_store::{Leftover, ReadRequest};
 pub(super) use self::evidence::Evidence;
 use super::Tips;
 use super::overflow::Overflow;
-use super::round_trips::RoundTrips;
 use crate::applier::{OperationFacts, RecordedState};
 
 /// How many closed windows of one applier are kept for late events.
@@ -43,7 +42,6 @@ pub(super) struct Observed {
     pub(super) unchecked: BTreeMap<ResourceId, ApplierOwner>,
     /// Objects that the last snapshot has left out, because a change of theirs was parked.
     pub(super) skipped: BTreeSet<ResourceId>,
-    pub(super) round_trips: RoundTrips,
     pub(super) capture: Arc<model::Capture>,
 }
 

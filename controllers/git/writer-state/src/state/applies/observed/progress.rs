@@ -5,7 +5,6 @@ use model::{CommitId, Now, TargetKey};
 
 use super::Observed;
 use crate::cycle::CycleOutcome;
-use crate::state::applies::round_trips::RoundTrips;
 use crate::state::applies::{Applier, Applies, BranchFacts, Reasons, Requests, Tips};
 use crate::state::{Targets, WriteQueue};
 
@@ -81,23 +80,13 @@ impl Applies {
         {
             (applier.base, applier.is_unverified) = (Some(applied), true);
         }
-
-        let appliers = self
-            .appliers
-            .values_mut()
-            .chain(self.unclaimed.get_mut(target));
-        for observed in appliers.filter_map(|it| it.observed.get_mut(target)) {
-            let applied = observed.resting_position(&self.tips);
-            for (entry, is_lost) in observed.round_trips.note_applied(now, applied) {
-                let list = if is_lost {
-                    &mut requests.losses
-                } else {
-                    &mut requests.reports
-                };
-                list.push((target.clone(), entry));
-            }
-        }
         requests
+    }
+
+    /// Returns the position of the oldest commit that a target's appliers have applied, if all of them rest at a known one.
+    pub(in crate::state) fn resting_tip(&self, target: &TargetKey) -> Option<u64> {
+        let observed = self.get(target)?.observed.get(target)?;
+        observed.resting_position(&self.tips)
     }
 
     /// Notes the tips of a pull request's branch and of its base. An applier may follow either, and none has a claim.
@@ -118,10 +107,6 @@ impl Applies {
             tips.newest_foreign = tips.newest;
         }
         for applier in self.unclaimed.values_mut() {
-            // A proposed commit is not expected to be applied.
-            for observed in applier.observed.values_mut() {
-                observed.round_trips = RoundTrips::default();
-            }
             if has_moved {
                 applier.due.add(Reasons::FOREIGN);
             }
