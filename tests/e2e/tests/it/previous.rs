@@ -1,4 +1,4 @@
-//! The earlier commit that the suite `rolling-update` checks out and builds.
+//! The earlier commits that the suites `rolling-update` and `upgrade-of-edits` check out and build.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs};
@@ -23,4 +23,10 @@ pub(crate) fn operator() -> PathBuf {
         "PREVIOUS_OPERATOR is identical to the current binary"
     );
     previous
+}
+
+pub(crate) fn operator_before_the_ledger() -> PathBuf {
+    let built = checkout().with_file_name("before-the-ledger/target/debug/gitops-reverser");
+    assert!(built.is_file(), "no earlier binary: run the suite");
+    built
 }

@@ -18,6 +18,9 @@ use crate::image;
 /// The commit that the suite `rolling-update` starts from.
 const PREVIOUS_COMMIT: &str = "6c82ef129284f20ca72c873dd79477dfed64161f";
 
+/// The same for `upgrade-of-edits`.
+const COMMIT_BEFORE_THE_LEDGER: &str = "a607bd7149c65f026c78fd415080e0676e4c6619";
+
 /// Filters for the end-to-end tests that the default run leaves to the suite `end-to-end`. It keeps a path through each feature.
 #[rustfmt::skip]
 pub(super) const SLOW_END_TO_END: &[&str] = &[
@@ -238,6 +241,10 @@ pub(super) static ALL: &[Shard] = &[
         about: "upgrades from an earlier commit: a rolling one, and others with unpushed edits, pauses and pull requests", steps: &[
         FLUX, GITEA, Call(build_previous_operator), Tests("e2e", "suite_rolling_update::", &[("HELM_MAJOR", Fixed(3))]),
     ] },
+    Shard { name: "upgrade-of-edits", tier: Due, minutes: 12, crates: &["operator", "supervisor", "applier", "writer-state", "writer", "status-store"],
+        about: "a rolling update from the last build without a ledger, with refused, lost, waiting and protected edits", steps: &[
+        Call(build_operator_before_the_ledger), Tests("e2e", "suite_upgrade_of_edits::", &[]),
+    ] },
     Shard { name: "admission", tier: Due, minutes: 3, crates: AUTHORS,
         about: "authors from the admission webhook: under load, with lost reviews, controllers and audit", steps: &[
         Tests("e2e", "suite_admission::", &[("ADMISSION_SEED", Seed(1))]),
@@ -366,7 +373,21 @@ fn install_node() -> Result<()> {
 
 /// Checks [`PREVIOUS_COMMIT`] out in `target/previous`, and builds its operator and plugin unless `PREVIOUS_OPERATOR` is set.
 fn build_previous_operator() -> Result<()> {
-    let clone = root().join("target/previous");
+    let clone = check_out(PREVIOUS_COMMIT, "previous")?;
+    match std::env::var_os("PREVIOUS_OPERATOR") {
+        Some(_) => Ok(()),
+        None => build_in(&clone, &["gitops-reverser", "kubectl-reverser"]),
+    }
+}
+
+fn build_operator_before_the_ledger() -> Result<()> {
+    let clone = check_out(COMMIT_BEFORE_THE_LEDGER, "before-the-ledger")?;
+    build_in(&clone, &["gitops-reverser"])
+}
+
+/// Returns a clone at a commit, in a folder below `target`.
+fn check_out(commit: &str, folder: &str) -> Result<std::path::PathBuf> {
+    let clone = root().join("target").join(folder);
     if !clone.exists() {
         succeeds(
             Command::new("git")
@@ -377,19 +398,17 @@ fn build_previous_operator() -> Result<()> {
     }
     succeeds(
         Command::new("git")
-            .args(["checkout", "--quiet", PREVIOUS_COMMIT])
+            .args(["checkout", "--quiet", commit])
             .current_dir(&clone),
     )?;
-    if std::env::var_os("PREVIOUS_OPERATOR").is_some() {
-        return Ok(());
-    }
-    let build = [
-        "build",
-        "--package=gitops-reverser",
-        "--package=kubectl-reverser",
-        "--target-dir=target",
-    ];
-    succeeds(cargo().args(build).current_dir(clone))
+    Ok(clone)
+}
+
+fn build_in(clone: &std::path::Path, packages: &[&str]) -> Result<()> {
+    let packages = packages.iter().map(|name| format!("--package={name}"));
+    let mut build = cargo();
+    build.args(["build", "--target-dir=target"]).args(packages);
+    succeeds(build.current_dir(clone))
 }
 
 /// Checks licences, banned crates and sources. Advisories need the internet and are not checked.

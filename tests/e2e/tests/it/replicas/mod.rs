@@ -8,6 +8,7 @@ mod service;
 mod stores;
 mod suite_replicas;
 mod suite_rolling_update;
+mod suite_upgrade_of_edits;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 

@@ -40,7 +40,7 @@ impl Site {
     }
 
     /// Makes an edit that cannot be pushed, and waits until it is stored.
-    fn edit_in_outage(&self, number: usize, color: &str) -> Result<()> {
+    pub(super) fn edit_in_outage(&self, number: usize, color: &str) -> Result<()> {
         let company = &self.company;
         let target = format!("gittarget/{TARGET}");
         let ready = company.env.conditions(OPERATOR_NAMESPACE, &target);
@@ -63,7 +63,7 @@ impl Site {
     }
 
     /// Checks that the edit is kept in a write of Flux, and then committed with its author.
-    fn edit_survives(&self, number: usize, color: &str) -> Result<()> {
+    pub(super) fn edit_survives(&self, number: usize, color: &str) -> Result<()> {
         let company = &self.company;
         let revert = format!(
             "kubectl {} --field-manager=kustomize-controller --dry-run=server -o jsonpath={{.data.color}}",

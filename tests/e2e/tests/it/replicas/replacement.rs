@@ -25,7 +25,7 @@ pub(super) struct Site {
 }
 
 pub(super) struct Pod {
-    process: Process,
+    pub(super) process: Process,
     pub(super) port: u16,
     _workbench: Workbench,
 }
