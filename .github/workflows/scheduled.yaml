@@ -21,7 +21,7 @@ jobs:
         "test --suite sources", "test --suite soak", "test --suite differential", "test --suite properties",
         "test --suite planner", "test --suite kustomize", "test --suite corpus", "test --suite fuzz",
         "test --suite keep-live", "test --suite licences", "test --suite node", "test --suite sops",
-        "test --suite rolling-update",
+        "test --suite rolling-update", "test --suite upgrade-of-edits",
         "test --new-seeds --suite simulation --suite properties --suite planner --suite kustomize --suite fuzz"
         ]
 

@@ -49,8 +49,8 @@ jobs:
       - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
         with:
           persist-credentials: false
-          # That suite builds an earlier commit.
-          fetch-depth: ${{ matrix.command == 'test --suite rolling-update' && '0' || '1' }}
+          # Those suites build an earlier commit.
+          fetch-depth: ${{ (matrix.command == 'test --suite rolling-update' || matrix.command == 'test --suite upgrade-of-edits') && '0' || '1' }}
       - run: .github/install-micromamba.sh
         if: matrix.command == 'test --suite node' || matrix.command == 'test --suite sops'
       - name: Let root use the runner's checkout
