@@ -13,7 +13,9 @@ use model::{
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{ChangeSubject, EditId, Entry, FieldEdit, Held, InGit, Kept, Ledger, Live, Tracking};
+use super::{
+    ChangeSubject, Digests, EditId, Entry, FieldEdit, Held, InGit, Kept, Ledger, Live, Tracking,
+};
 use crate::{Cause, Unwritten};
 
 /// What its target's status says about a field. A stored format.
@@ -407,11 +409,26 @@ impl Ledger {
     }
 
     /// Takes noted fields that agree with Git. If the cluster still has a refused value, somebody has got it there by hand.
-    pub fn note_agreeing(&mut self, (target, object): Place<'_>, names: &[FieldName]) {
+    pub fn note_agreeing(
+        &mut self,
+        target: &TargetKey,
+        state: &DesiredObject,
+        names: &[FieldName],
+    ) {
+        let (object, key) = (state.id(), self.key.clone());
+        let digests = Digests {
+            key: key.as_ref(),
+            object,
+        };
+        let live = std::cell::LazyCell::new(|| state.value_with_withheld());
         let is_in_git = |field: &FieldEdit| {
-            let is_live = field.live == Live::Edited && field.new != Held::UNKNOWN;
-            let is_named = names.iter().any(|name| field.has_name(name));
-            is_live && is_named && field.noted_as().is_some() && field.git.is_refused()
+            // A revert that could not be compared agrees with Git too.
+            let has_value = |path: &FieldPath| field.new.is(path.get(&live), digests) == Some(true);
+            let is_open =
+                field.live == Live::Edited && field.noted_as().is_some() && field.git.is_refused();
+            is_open
+                && names.iter().any(|name| field.has_name(name))
+                && field.path().is_some_and(has_value)
         };
         let has_one = |entry: &&Arc<Entry>| entry.fields.iter().any(is_in_git);
         for entry in Vec::from_iter(self.of_object(target, object).filter(has_one).cloned()) {

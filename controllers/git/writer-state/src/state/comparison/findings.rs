@@ -50,7 +50,9 @@ impl BranchState {
                 if has_same_notes && !has_news {
                     let leftovers = std::mem::take(&mut finding.leftovers);
                     self.applies.replace_leftovers(key, &id, leftovers);
-                    self.ledger.note_agreeing((key, &id), &finding.agreeing);
+                    if let Some(state) = target.live_object(&id) {
+                        self.ledger.note_agreeing(key, state, &finding.agreeing);
+                    }
                     news.extend(target.take_finding(now, finding));
                 } else {
                     target.compare(&id);
