@@ -28,6 +28,8 @@ struct Evidence {
     has_old: Option<bool>,
     /// Whether it has the value from before an earlier edit, which the applier has not deployed either.
     has_earlier: bool,
+    /// Whether the field has been edited again, so that what the applier writes is about that edit.
+    is_edited_again: bool,
     is_by_person: bool,
 }
 
@@ -53,7 +55,7 @@ fn live_after(field: &FieldEdit, seen: Evidence) -> Live {
         // An applier that writes an undone value again has reverted nothing.
         (Live::Undone, false) if seen.has_old == Some(false) => Live::Replaced,
         (Live::Undone | Live::Replaced | Live::Overwritten, false) => field.live,
-        (Live::Reverted, false) if is_refused => Live::Reverted,
+        (Live::Reverted, false) if is_refused || seen.is_edited_again => Live::Reverted,
         (_, false) if has_old || seen.has_earlier => Live::Reverted,
         // The applier may have brought the edit back.
         (_, false) if seen.has_new.is_none() && !is_refused => Live::Edited,
@@ -89,13 +91,14 @@ pub(super) fn after_write(
         if entry.last_write >= write.resource_version {
             continue;
         }
-        let later = Later {
+        let seen = SeenWrite {
             write,
             state: state.as_ref(),
             digests,
             earlier: &entries[..position],
+            later: &entries[position + 1..],
         };
-        let lives = entry.fields.iter().map(|field| later.live(entry, field));
+        let lives = entry.fields.iter().map(|field| seen.live(entry, field));
         let lives = Vec::from_iter(lives);
         if entry
             .fields
@@ -117,14 +120,15 @@ pub(super) fn after_write(
 }
 
 /// A write, as one earlier entry sees it.
-struct Later<'a> {
+struct SeenWrite<'a> {
     write: Write<'a>,
     state: Option<&'a Value>,
     digests: Digests<'a>,
     earlier: &'a [Arc<Entry>],
+    later: &'a [Arc<Entry>],
 }
 
-impl Later<'_> {
+impl SeenWrite<'_> {
     fn live(&self, entry: &Entry, field: &FieldEdit) -> Live {
         let evidence = match (entry.id.operation(), self.state) {
             _ if field.tracking == Tracking::Ignored => None,
@@ -152,6 +156,7 @@ impl Later<'_> {
             has_new: Some(is_as_edited),
             has_old: Some(!is_as_edited),
             has_earlier: false,
+            is_edited_again: false,
             is_by_person: self.write.is_by_person,
         }
     }
@@ -184,6 +189,7 @@ impl Later<'_> {
         let mut undeployed = earlier
             .filter(|other| other.is_same_as(field))
             .take_while(|other| !other.git.is_deployed() && other.git != InGit::Unchanged);
+        let mut later = self.later.iter().flat_map(|entry| &entry.fields);
         let has_old = has(&field.old);
         let has_third = has_new != Some(true) && has_old != Some(true);
         let is_news = field.live == Live::Edited && !field.git.is_deployed();
@@ -193,6 +199,7 @@ impl Later<'_> {
             has_earlier: has_third
                 && (is_news || field.live == Live::Reverted)
                 && undeployed.any(|other| has(&other.old) == Some(true)),
+            is_edited_again: later.any(|other| other.is_same_as(field)),
             is_by_person: self.write.is_by_person,
         })
     }

@@ -222,6 +222,7 @@ impl Actor {
             Command::Resync(target, collection) => self.state.resync(&target, collection.as_ref()),
             Command::Cursors(target, reply) => drop(reply.send(self.state.cursors(&target))),
             Command::RefreshDiscovery => self.refresh_at = Instant::now(),
+            // `run` has taken it.
             Command::Finish => {}
         }
     }

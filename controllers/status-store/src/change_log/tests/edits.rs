@@ -132,6 +132,20 @@ fn a_rollback_of_a_deployed_edit_is_reported_once_and_for_good() {
 }
 
 #[test]
+fn a_reverted_edit_stays_so_when_a_later_edit_of_its_field_is_deployed() {
+    let (log, mut writer) = direct();
+    writer.record(edit("shop", 10), &Pushed(commit(1)));
+    writer.write(11, "blue", false);
+
+    let mut later = edit("shop", 12);
+    later.fields[0].new = Held::of(Kept::Value(json!("red")));
+    writer.write(12, "red", true);
+    writer.record(later, &Pushed(commit(2)));
+    writer.write(13, "red", false);
+    assert_eq!(results(&log), [Reverted, Committed]);
+}
+
+#[test]
 fn a_release_that_replaces_the_deployed_output_of_a_chart_is_no_revert() {
     let (log, mut writer) = direct();
     writer.record(edit("shop", 10), &Pushed(commit(1)));
