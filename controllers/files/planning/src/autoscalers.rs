@@ -1,5 +1,6 @@
 //! Keeps replica counts and autoscalers apart in a folder that people own. Each apply restores a count that Git has.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -226,23 +227,42 @@ fn has_autoscaler_in_git(
     outcome: &Outcome,
     workload: &DesiredObject,
 ) -> Result<bool, ReadError> {
+    let removals = &outcome.decided.removals;
+    let found = autoscalers_in_git(folder, workload)?;
+    Ok((found.iter()).any(|(id, _)| removals.iter().all(|removal| removal.id != *id)))
+}
+
+/// Compares a workload's count with the minimum of its autoscaler in Git. Returns `None` if Git has none.
+pub(crate) fn compare_with_minimum(
+    folder: &mut RenderedFolder<'_>,
+    workload: &DesiredObject,
+) -> Result<Option<Ordering>, ReadError> {
+    let count = Value::from(workload.scaled_by_hand().value())["spec"]["replicas"].as_u64();
+    let minimum = autoscalers_in_git(folder, workload)?.pop().map(|(_, it)| {
+        // The second is KEDA's name, which scales to zero by itself.
+        let keys = ["minReplicas", "minReplicaCount"];
+        let given = keys.into_iter().find_map(|key| it["spec"][key].as_u64());
+        given.unwrap_or(u64::from(it["kind"] != "ScaledObject"))
+    });
+    Ok(count.zip(minimum).map(|(count, it)| count.cmp(&it)))
+}
+
+fn autoscalers_in_git(
+    folder: &mut RenderedFolder<'_>,
+    workload: &DesiredObject,
+) -> Result<Vec<(ResourceId, Value)>, ReadError> {
     let target = (workload.served().kind.as_str(), workload.id().name.as_str());
+    let mut found = Vec::new();
     for id in folder.objects() {
         if is_autoscaler(&id)
             && id.namespace == workload.id().namespace
-            && outcome
-                .decided
-                .removals
-                .iter()
-                .all(|removal| removal.id != id)
-            && folder
-                .value(&id)?
-                .is_some_and(|autoscaler| scale_target(&autoscaler) == target)
+            && let Some(autoscaler) = folder.value(&id)?
+            && scale_target(&autoscaler) == target
         {
-            return Ok(true);
+            found.push((id, autoscaler));
         }
     }
-    Ok(false)
+    Ok(found)
 }
 
 fn is_autoscaler(id: &ResourceId) -> bool {

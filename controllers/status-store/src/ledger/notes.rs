@@ -230,10 +230,14 @@ impl Ledger {
         });
     }
 
+    pub fn last_edit<'a>(&'a self, place: Place<'a>, name: &FieldName) -> Option<&'a FieldEdit> {
+        let edits = self.fields_of(place).map(|(_, field)| field);
+        edits.filter(|field| field.has_name(name)).last()
+    }
+
     /// Returns whether the last edit of a field has put its first value back, and the cluster still has that.
     pub fn is_restored(&self, place: Place<'_>, name: &FieldName) -> bool {
-        let edits = self.fields_of(place).filter(|(_, it)| it.has_name(name));
-        edits.last().is_some_and(|(_, field)| {
+        self.last_edit(place, name).is_some_and(|field| {
             field.reported == Some(Reported::Restores) && field.live == Live::Edited
         })
     }

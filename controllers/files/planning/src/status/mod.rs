@@ -47,8 +47,7 @@ pub struct Subject {
     pub is_applied_since_note: bool,
     /// Whether it has changed since the last comparison, which left a note about all of it.
     pub is_changed_since_note: bool,
-    /// Whether an editor has put an autoscaler's replica count back. She stays its manager.
-    pub has_restored_count: bool,
+    pub count_edit: Option<CountEdit>,
     /// What the last comparison found that Git has removed.
     pub leftovers: Vec<Leftover>,
     /// Whether the last comparison found a document. `None` before the first.
@@ -57,6 +56,14 @@ pub struct Subject {
     pub is_newer_than_git: bool,
     /// Whether a commit that may have changed its values was not applied at the last comparison, or has come since.
     pub was_waiting: bool,
+}
+
+/// What the last edit of a workload's replica count has done, as far as it matters beside an autoscaler.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CountEdit {
+    /// It has put the autoscaler's count back. Its editor stays the field's manager.
+    Restored,
+    Lowered,
 }
 
 /// What an unwritten edit has left.

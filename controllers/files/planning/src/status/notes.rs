@@ -4,11 +4,13 @@
 //! One with the code `NotApplied` is different: its edit is in Git, and the applier has reverted it anyway. So the applier
 //! owning the field does not end that one.
 
+use std::cmp::Ordering;
+
 use model::fields::Ownership;
 use model::{DesiredObject, FieldName, FieldPath, RefusalCode};
 
 use super::sides::{Case, Fields, Sides};
-use super::{NAMED_FIELDS, Note, NoteResult};
+use super::{CountEdit, NAMED_FIELDS, Note, NoteResult};
 use crate::compare::evidence::Evidence;
 
 /// Weighs the notes of one object, and collects the fields that they explain.
@@ -53,6 +55,14 @@ impl<'a> Notes<'a> {
             (Case::Settled, _) => None,
             // The build has been repaired.
             (Case::Both(_), _) if note.code == RefusalCode::BuildFailed => None,
+            // The minimum was raised to it, as advised. An autoscaler may take a lowered count back at any time.
+            (Case::Both(fields), _)
+                if note.code == RefusalCode::Autoscaled
+                    && fields.count_to_minimum == Some(Ordering::Equal)
+                    && sides.subject.count_edit != Some(CountEdit::Lowered) =>
+            {
+                None
+            }
             // Another target has taken it.
             (_, Some(live))
                 if note.code == RefusalCode::AmbiguousTarget && live.other_applier().is_some() =>
@@ -77,7 +87,9 @@ impl<'a> Notes<'a> {
         if let Case::Both(fields) = &self.sides.case {
             let open = open_fields(fields, note, &owners);
             let agrees = |name: &mut FieldName| !open.iter().any(|field| name.may_name(field));
-            self.agreeing.extend(differing.extract_if(.., agrees));
+            let ended = differing.extract_if(.., agrees);
+            self.agreeing
+                .extend(ended.filter(|name| is_compared(fields, name)));
 
             // A note names at most `NAMED_FIELDS`, so a full one also explains the fields that had no room.
             let names_only_some = note.fields.len() >= NAMED_FIELDS && !differing.is_empty();
@@ -153,6 +165,11 @@ fn keeps_deletion(case: &Case, note: &Note) -> bool {
         // The output of a chart has no document.
         _ => note.code == RefusalCode::HelmValues,
     }
+}
+
+fn is_compared(fields: &Fields, name: &FieldName) -> bool {
+    let encrypted = fields.encrypted.iter().map(|(field, _)| field);
+    !(encrypted.chain(&fields.presumed)).any(|field| name.may_name(field))
 }
 
 /// Returns the fields that are not known to agree. One that cannot be compared agrees once the applier owns it.

@@ -1,5 +1,7 @@
 //! One object as the cluster, the tip and the earlier commits have it, and the fields in which the first two differ.
 
+use std::cmp::Ordering;
+
 use manifests::PruneMode;
 use manifests::plan::{Document, RenderedFolder, as_stored, wanted_whole};
 use model::fields::diff;
@@ -8,6 +10,7 @@ use model::{ApplierOwner, CommitId, DesiredObject, FieldPath, ReadError};
 use serde_json::Value;
 
 use super::{Applied, AppliedBy, Subject};
+use crate::autoscalers::{compare_with_minimum, has_count, replicas};
 use crate::compare::evidence::{Differences, Evidence, expires};
 
 pub(super) struct Sides<'a> {
@@ -46,10 +49,14 @@ pub(super) struct Fields {
     pub(super) encrypted: Vec<(FieldPath, Evidence)>,
     /// The fields that no comparison shows, such as substituted values, and that the applier does not own.
     pub(super) hidden: Vec<FieldPath>,
+    /// Those that it owns. Flux takes a field over before it reverts it, so they are only presumed to agree.
+    pub(super) presumed: Vec<FieldPath>,
     /// Whether all that the applier does to the object is known.
     pub(super) is_modelled: bool,
     /// Whether the document has another content hash in its name.
     pub(super) is_superseded: bool,
+    /// How an editor's replica count compares with the minimum of the autoscaler that Git leaves the count to.
+    pub(super) count_to_minimum: Option<Ordering>,
 }
 
 /// The object in an earlier commit.
@@ -207,10 +214,14 @@ impl Case {
             (Document::Absent, Some(live)) if live.other_applier().is_some() => Self::Uncomparable,
             (Document::Absent, Some(_)) => Self::OnlyLive,
             (Document::Present(document), Some(live)) => {
-                match is_comparable(folder, &document, live) {
-                    true => Self::Both(Fields::of(folder, &document, live, subject)),
-                    false => Self::Uncomparable,
+                if !is_comparable(folder, &document, live) {
+                    return Ok(Self::Uncomparable);
                 }
+                let mut fields = Fields::of(folder, &document, live, subject);
+                if fields.has_count_of_an_editor() {
+                    fields.count_to_minimum = compare_with_minimum(folder, live)?;
+                }
+                Self::Both(fields)
             }
             (Document::Present(document), None) => {
                 let labels = &document["metadata"]["labels"];
@@ -253,14 +264,28 @@ impl Fields {
             field.get(&differences.live).is_some()
                 && in_git.is_some_and(|value| value.to_string().contains("\"ENC["))
         };
+        let owners = std::cell::LazyCell::new(|| object.ownership());
+        let is_appliers = |field: &mut FieldPath| owners.applier_owns(field);
         Self {
             encrypted: differing.extract_if(.., is_encrypted).collect(),
             differing,
+            presumed: hidden.extract_if(.., is_appliers).collect(),
             hidden,
             is_modelled: folder.unmodelled(object).is_none(),
             is_superseded: folder.supersedes(object.id()),
             document: differences.document,
+            count_to_minimum: None,
         }
+    }
+
+    /// Returns whether the object has a count that neither Git nor a controller has given it.
+    fn has_count_of_an_editor(&self) -> bool {
+        let count = replicas();
+        let is_it = |(field, evidence): &(FieldPath, Evidence)| {
+            *field == count && *evidence != Evidence::Automatic
+        };
+        !has_count(&self.document)
+            && (self.hidden.contains(&count) || self.differing.iter().any(is_it))
     }
 }
 
@@ -278,6 +303,5 @@ fn masked_fields(
 
     let mut fields = diff(&differences.live, &literal, &[&owners]).fields;
     fields.extend(folder.hidden_edits(rendered, object, &owners));
-    fields.retain(|field| !owners.applier_owns(field));
     fields
 }

@@ -60,6 +60,40 @@ fn note(code: RefusalCode, key: &str) -> Note {
     }
 }
 
+fn policy(types: &[&ServedType]) -> Policy {
+    let catalog: manifests::TypeCatalog = types.iter().copied().collect();
+    let mut policy = Policy::new(path().parent(), catalog);
+    policy.prune = manifests::PruneMode::OnEvent;
+    policy.capture = Arc::new(Capture {
+        edits_only: true,
+        ..Capture::default()
+    });
+    policy.sharing = Some(Sharing::default());
+    policy
+}
+
+fn subject(
+    id: ResourceId,
+    kind: &str,
+    live: Option<Arc<DesiredObject>>,
+    notes: Vec<Note>,
+) -> Subject {
+    Subject {
+        id,
+        live,
+        kind: kind.to_owned(),
+        selector: Selector::everything(),
+        notes,
+        is_applied_since_note: false,
+        is_changed_since_note: false,
+        count_edit: None,
+        leftovers: Vec::new(),
+        had_document: Some(true),
+        is_newer_than_git: false,
+        was_waiting: false,
+    }
+}
+
 impl Case {
     fn object(
         &self,
@@ -89,35 +123,14 @@ impl Case {
     }
 
     fn finding(&self) -> Finding {
-        let mut policy = Policy::new(
-            path().parent(),
-            [&*served()].into_iter().collect::<manifests::TypeCatalog>(),
-        );
-        policy.prune = manifests::PruneMode::OnEvent;
-        policy.capture = Arc::new(Capture {
-            edits_only: true,
-            ..Capture::default()
-        });
-        policy.sharing = Some(Sharing::default());
-
-        let subjects = [Subject {
-            id: ResourceId {
-                type_id: served().type_id.clone(),
-                namespace: Namespace::new("shop").ok(),
-                name: ObjectName::new("web").unwrap(),
-            },
-            live: self.object(&self.live, &policy.capture),
-            kind: "ConfigMap".to_owned(),
-            selector: Selector::everything(),
-            notes: self.notes.clone(),
-            is_applied_since_note: false,
-            is_changed_since_note: false,
-            has_restored_count: false,
-            leftovers: Vec::new(),
-            had_document: Some(true),
-            is_newer_than_git: false,
-            was_waiting: false,
-        }];
+        let policy = policy(&[&served()]);
+        let id = ResourceId {
+            type_id: served().type_id.clone(),
+            namespace: Namespace::new("shop").ok(),
+            name: ObjectName::new("web").unwrap(),
+        };
+        let live = self.object(&self.live, &policy.capture);
+        let subjects = [subject(id, "ConfigMap", live, self.notes.clone())];
 
         let [tip_id, earlier_id] = ["2", "1"].map(|digit| CommitId::new(digit.repeat(40)).unwrap());
         let applied_id = if self.applied.is_some() {
@@ -294,4 +307,84 @@ fn each_note_explains_its_field_until_that_agrees() {
     assert_eq!(case.finding().notes, [None, None]);
     assert_eq!(case.finding().agreeing, [".data.a", ".data.b"]);
     assert_eq!(case.verdict(), "");
+}
+
+#[test]
+fn a_substituted_field_that_flux_has_only_taken_over_is_not_said_to_be_in_git() {
+    let case = Case {
+        live: vec![("a", "mine", FLUX)],
+        tip: json!({"a": "${VALUE}"}),
+        notes: vec![note(RefusalCode::SuppliedByApplier, "a")],
+        ..Case::default()
+    };
+    assert!(case.finding().agreeing.is_empty());
+}
+
+/// Compares a Deployment that an editor has scaled with a folder that leaves its count to an autoscaler.
+fn scaled_under_an_autoscaler(
+    [count, minimum]: [u64; 2],
+    notes: Vec<Note>,
+    count_edit: Option<CountEdit>,
+) -> Finding {
+    let deployments = Arc::new(ServedType {
+        type_id: TypeId::new("apps", "deployments"),
+        kind: "Deployment".to_owned(),
+        ..ServedType::clone(&served())
+    });
+    let policy = policy(&[&deployments, &manifests::plan::autoscaler_type()]);
+    let metadata = json!({"name": "web", "namespace": "shop"});
+    let mut web = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {"minReadySeconds": 1}});
+    let autoscaler = json!({"apiVersion": "autoscaling/v2", "kind": "HorizontalPodAutoscaler", "metadata": metadata,
+        "spec": {"scaleTargetRef": {"kind": "Deployment", "name": "web"}, "minReplicas": minimum}});
+    let documents = [&web, &autoscaler].map(|it| yaml::canonical(it.as_object().unwrap()));
+    let mut files = FilesInMemory::default();
+    files.put(&path(), documents.join("---\n").into_bytes());
+
+    web["spec"]["replicas"] = json!(count);
+    web["metadata"]["managedFields"] =
+        json!([{"manager": KUBECTL, "fieldsV1": {"f:spec": {"f:replicas": {}}}}]);
+    let live = LiveObject {
+        served: deployments,
+        value: web.as_object().unwrap().clone(),
+    };
+    let object = policy.capture.sanitize(&live, FolderKind::Owned).unwrap();
+    let object = Arc::new(object.with_ownership(&policy.capture.ownership(&live)));
+    let subjects = [Subject {
+        count_edit,
+        ..subject(object.id().clone(), "Deployment", Some(object), notes)
+    }];
+
+    let tip = Tip {
+        folder: &mut Folder::new(policy.folder.clone()),
+        tree: files.tree(),
+        commit: None,
+        keys: None,
+    };
+    let applied = Applied::default();
+    let comparison = Comparison::with_tip(&subjects, &applied, tip, &policy);
+    comparison.unwrap().unwrap().finish().remove(0)
+}
+
+#[test]
+fn a_refused_count_is_reported_until_the_minimum_of_its_autoscaler_is_raised_to_it() {
+    let refused = Note {
+        code: RefusalCode::Autoscaled,
+        is_deletion: false,
+        fields: vec![".spec.replicas".into()],
+    };
+    let lowered = Some(CountEdit::Lowered);
+    for (minimum, edit, stays) in [
+        (2, None, true),
+        (6, None, false),
+        (6, lowered, true),
+        (7, None, true),
+    ] {
+        let finding = scaled_under_an_autoscaler([6, minimum], vec![refused.clone()], edit);
+        assert_eq!(finding.notes[0].is_some(), stays, "{minimum}");
+        assert!(finding.reports.is_empty() && finding.agreeing.is_empty());
+    }
+
+    // Once it has ended, a lower minimum does not bring it back. Zero turns an autoscaler off.
+    let reports = |count| scaled_under_an_autoscaler([count, 2], Vec::new(), None).reports;
+    assert_eq!((reports(6).len(), reports(0).len()), (0, 1));
 }

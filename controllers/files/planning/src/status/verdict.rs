@@ -3,6 +3,7 @@
 //! The first row that matches a field wins. The empty field path stands for whether the object exists.
 //! `sides.applied.document` is `None` if the applier's commit is the tip or unknown, not if it lacks the document.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use manifests::plan::Document;
@@ -15,7 +16,7 @@ use super::charts::Output;
 use super::notes::Notes;
 use super::reports::{self, Cause};
 use super::sides::{Case, Fields, Sides};
-use super::{AppliedBy, Finding, Unknown};
+use super::{AppliedBy, CountEdit, Finding, Unknown};
 use crate::compare::evidence::{Evidence, MISSING, is_skipped_by_flux};
 use crate::doubts::Reason;
 
@@ -180,8 +181,10 @@ fn rows_of_fields(
         owners: live.ownership(),
         policy,
     };
+    // The editor stays the manager of a count until the autoscaler chooses another.
+    let may_be_chosen = !live.is_paused() && fields.count_to_minimum.is_some_and(Ordering::is_ge);
     let is_autoscalers = |field: &FieldPath| {
-        sides.subject.has_restored_count
+        (sides.subject.count_edit == Some(CountEdit::Restored) || may_be_chosen)
             && *field == FieldPath::of_keys(&["spec", "replicas"])
             && field.get(&fields.document).is_none()
     };

@@ -467,7 +467,11 @@ fn a_corrected_secret_shows_nowhere_and_each_refused_field_keeps_its_reason() ->
             "set env deploy/web PUBLIC_URL=x-other",
         ])?;
         wait_for_refusals(&company, "SuppliedByApplier", "web")?;
-        wait_for_refusals(&company, "Autoscaled", "web")
+        wait_for_refusals(&company, "Autoscaled", "web")?;
+
+        // As the refusal advises.
+        edit_and_save(&[r#"patch hpa/web -p '{"spec":{"minReplicas":5}}'"#])?;
+        wait_for_refusals(&company, "Autoscaled", "")
     };
     company.explain(scenario())
 }

@@ -47,7 +47,10 @@ impl BranchState {
                 }
                 let has_same_notes = asked.remove(&id) == Some(target.notes_of(&id));
                 // A later state is compared next anyway, but a change that was planned since has made this one wrong.
-                if has_same_notes && !has_news {
+                // An edit of a paused object needs no plan, and must not count as what has agreed.
+                let may_agree_no_more =
+                    !finding.agreeing.is_empty() && target.comparisons.queued.contains(&id);
+                if has_same_notes && !has_news && !may_agree_no_more {
                     let leftovers = std::mem::take(&mut finding.leftovers);
                     self.applies.replace_leftovers(key, &id, leftovers);
                     if let Some(state) = target.live_object(&id) {

@@ -348,7 +348,7 @@ impl TargetState {
             notes: self.notes_of(id),
             is_applied_since_note: live.is_some_and(Live::is_applied_since_note),
             is_changed_since_note: live.is_some_and(Live::is_changed_since_note),
-            has_restored_count: false,
+            count_edit: None,
             leftovers: Vec::new(),
             had_document: live.and_then(|live| live.had_document),
             is_newer_than_git: live.is_some_and(|live| live.is_newer_than_git),

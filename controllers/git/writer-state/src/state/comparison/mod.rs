@@ -11,7 +11,8 @@ mod undocumented;
 use std::collections::{BTreeMap, BTreeSet};
 
 use model::{FieldName, FieldPath, Millis, ResourceId, TargetKey};
-use planning::status::{Note, Subject, Unknown};
+use planning::status::{CountEdit, Note, Subject, Unknown};
+use status_store::ledger::{Held, Kept, Ledger, Place};
 use status_store::{FolderState, Uncompared, UncomparedCause};
 
 use self::live::LiveObjects;
@@ -246,9 +247,8 @@ impl BranchState {
             }
 
             let mut subjects = target.take_subjects(|id| self.changes.is_unplanned(key, id));
-            let count = FieldName::from(&FieldPath::of_keys(&["spec", "replicas"]));
             for subject in &mut subjects {
-                subject.has_restored_count = self.ledger.is_restored((key, &subject.id), &count);
+                subject.count_edit = count_edit(&self.ledger, (key, &subject.id));
                 subject.leftovers = self.applies.leftovers_of(key, &subject.id);
             }
             if !subjects.is_empty() {
@@ -267,4 +267,18 @@ impl BranchState {
             }
         }
     }
+}
+
+fn count_edit(ledger: &Ledger, place: Place<'_>) -> Option<CountEdit> {
+    let name = FieldName::from(&FieldPath::of_keys(&["spec", "replicas"]));
+    let edit = ledger.last_edit(place, &name)?;
+    // A count that is put back during a pause stays refused, and need not be an autoscaler's.
+    if ledger.is_restored(place, &name) && !edit.git.is_refused() {
+        return Some(CountEdit::Restored);
+    }
+    let number = |held: &Held| match &held.shown {
+        Kept::Value(value) => value.as_u64(),
+        Kept::Absent | Kept::Masked(_) => None,
+    };
+    (number(&edit.new)? < number(&edit.old)?).then_some(CountEdit::Lowered)
 }
