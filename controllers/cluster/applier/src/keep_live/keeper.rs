@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use applier_api::client::Api;
 use model::{ApplierOwner, RefusalCode, TargetKey};
-use status_store::change_log::{ChangeLog, Liveness, News};
-use status_store::ledger::{ChangeSubject, EditId, Entry, InGit};
+use status_store::change_log::{ChangeLog, News};
+use status_store::ledger::{ChangeSubject, Entry, InGit};
 use tokio::sync::mpsc;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::jobs::Jobs;
 use super::protections::{Change, Effect, FetchOrder, Job, Outcome};
+use super::published::Published;
 use super::saver::Saver;
 use super::{KeepLive, State, Store};
 use crate::Host;
@@ -39,8 +40,7 @@ pub struct Keeper {
     running: JoinSet<Done>,
     /// The appliers with a running fetch, each with the order that follows it.
     fetches: BTreeMap<FetchKey, Option<FetchOrder>>,
-    /// What was last written to the change log.
-    liveness: BTreeMap<EditId, Liveness>,
+    published: Published,
     /// The task of the [`Saver`], once the protections are restored.
     saver: JoinSet<()>,
     stop_saver: CancellationToken,
@@ -71,7 +71,7 @@ impl Keeper {
             log,
             running: JoinSet::new(),
             fetches: BTreeMap::new(),
-            liveness: BTreeMap::new(),
+            published: Published::default(),
             saver: JoinSet::new(),
             stop_saver: CancellationToken::new(),
             rights_due: Instant::now(),
@@ -220,15 +220,12 @@ impl Keeper {
     }
 
     fn publish_liveness(&mut self) {
-        let current = self.handle.state().protections.liveness(self.handle.now());
-        let earlier = std::mem::replace(&mut self.liveness, current);
-        for (id, liveness) in &self.liveness {
-            if earlier.get(id) != Some(liveness) {
-                self.log.set_liveness(id, Some(*liveness));
-            }
-        }
-        for id in earlier.keys().filter(|id| !self.liveness.contains_key(id)) {
-            self.log.set_liveness(id, None);
+        let changes = {
+            let (now, state) = (self.handle.now(), self.handle.state());
+            self.published.update(state.protections.liveness(now))
+        };
+        for (id, liveness) in changes {
+            self.log.set_liveness(&id, liveness);
         }
     }
 

@@ -10,6 +10,7 @@ mod keeper;
 mod metrics;
 mod permission;
 mod protections;
+mod published;
 mod saver;
 mod store;
 

@@ -28,14 +28,14 @@ use model::{
     ServedType, TargetKey, Uid,
 };
 use serde_json::Value;
-use status_store::change_log::Liveness;
-use status_store::ledger::{ChangeSubject, EditId, ProposalEvent, ProposedCommit};
+use status_store::ledger::{ProposalEvent, ProposedCommit};
 use writer::effect::LiveReference;
 
 use self::edit::{Protection, Stage};
 pub(super) use self::fetches::FetchOrder;
 use self::fetches::fetch_orders;
 use self::object::{Object, SETTLE_TIME};
+use super::published::Rows;
 
 pub(super) use self::snapshot::Snapshot;
 pub(super) use self::stored::{Encoded, Stored};
@@ -401,49 +401,34 @@ impl Protections {
         let Some(target) = self.targets.get(key) else {
             return Vec::new();
         };
-        let objects = target.objects.iter();
-        let mut holds = Vec::from_iter(objects.filter_map(|(id, object)| {
-            let hold = Hold {
-                applier: object.applier.clone()?,
-                object: id.clone(),
-                deadline: object.first_kept_at.map(|at| at + target.timeout),
-                is_expired: object.is_expired,
-            };
-            (object.is_protected() || object.is_expired).then_some(hold)
-        }));
-        holds.sort_by_key(|hold| (hold.applier.clone(), hold.deadline.unwrap_or(Millis::MAX)));
-        holds.dedup_by(|later, first| later.applier == first.applier);
-        holds
-    }
-
-    /// Returns what the rows of the followed edits have to say.
-    pub(super) fn liveness(&self, now: Millis) -> BTreeMap<EditId, Liveness> {
-        let mut rows = BTreeMap::new();
-        for (key, target) in &self.targets {
-            // Until a write is kept the deadline moves, so the rows follow it in steps.
-            let earliest = now - now % (target.timeout / 4).max(1);
-            for (id, object) in &target.objects {
-                let until = object.first_kept_at.unwrap_or(earliest) + target.timeout;
-                for edit in object.edits.iter().filter(|edit| !edit.is_reviewed()) {
-                    let is_kept =
-                        edit.is_protected() && object.applier.is_some() && !edit.is_reverted;
-                    let rollout = edit.landed().and_then(|landed| landed.rollout);
-                    let liveness = is_kept.then_some(Liveness::KeptUntil(until));
-                    let Some(liveness) = liveness.or(rollout.map(Liveness::Released)) else {
-                        continue;
-                    };
-                    // Earlier releases have not stored the operation.
-                    let operation = edit.operation.unwrap_or(Operation::Update);
-                    let row = EditId {
-                        target: key.clone(),
-                        subject: ChangeSubject::Object(id.clone(), operation),
-                        resource_version: edit.version,
-                    };
-                    rows.insert(row, liveness);
+        let mut first = BTreeMap::<_, (&ResourceId, &Object)>::new();
+        let start = |object: &Object| object.first_kept_at.unwrap_or(Millis::MAX);
+        for (id, object) in &target.objects {
+            let is_held = object.is_protected() || object.is_expired;
+            if let Some(applier) = object.applier.as_ref().filter(|_| is_held) {
+                let known = first.entry(applier).or_insert((id, object));
+                if start(object) < start(known.1) {
+                    *known = (id, object);
                 }
             }
         }
-        rows
+        Vec::from_iter(first.into_iter().map(|(applier, (id, object))| Hold {
+            applier: applier.clone(),
+            object: id.clone(),
+            deadline: object.first_kept_at.map(|at| at + target.timeout),
+            is_expired: object.is_expired,
+        }))
+    }
+
+    /// Returns what the rows of the followed edits have to say, in the order of the targets and their objects.
+    pub(super) fn liveness(
+        &self,
+        now: Millis,
+    ) -> impl Iterator<Item = (&TargetKey, &ResourceId, Rows)> {
+        self.targets.iter().flat_map(move |(key, target)| {
+            let objects = target.objects.iter();
+            objects.map(move |(id, object)| (key, id, target.rows_of(object, now)))
+        })
     }
 
     /// Returns the objects whose writes the webhook has to see.

@@ -1,14 +1,15 @@
-//! Lets time pass for the objects of one target, and says which appliers are due to be read.
+//! Lets time pass for the objects of one target, and says what their rows show and which appliers are due to be read.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{ApplierOwner, Millis, ResourceId};
+use model::{ApplierOwner, Millis, Operation, ResourceId};
+use status_store::change_log::Liveness;
 use writer::effect::LiveReference;
 
 use super::edit::Stage;
 use super::object::Object;
-use super::{Job, Notice, REFRESH_INTERVAL, Target};
+use super::{Job, Notice, REFRESH_INTERVAL, Rows, Target};
 
 /// How often an applier with protected objects is read, and how much each further one of a target adds at least.
 const READ_INTERVAL: Millis = 5_000;
@@ -22,6 +23,23 @@ impl Target {
     ) -> std::vec::IntoIter<(&ResourceId, &mut Object)> {
         let objects = self.objects.iter_mut();
         Vec::from_iter(objects.filter(|(_, it)| it.applier.as_ref() == Some(applier))).into_iter()
+    }
+
+    pub(super) fn rows_of(&self, object: &Object, now: Millis) -> Rows {
+        // Until a write is kept the deadline moves, so the rows follow it in steps.
+        let earliest = now - now % (self.timeout / 4).max(1);
+        let until = object.first_kept_at.unwrap_or(earliest) + self.timeout;
+        let reported = object.edits.iter().filter(|edit| !edit.is_reviewed());
+        Rows::from_iter(reported.filter_map(|edit| {
+            let is_kept = edit.is_protected() && object.applier.is_some() && !edit.is_reverted;
+            let liveness = match is_kept {
+                true => Liveness::KeptUntil(until),
+                false => Liveness::Released(edit.landed()?.rollout?),
+            };
+            // Earlier releases have not stored the operation.
+            let operation = edit.operation.unwrap_or(Operation::Update);
+            Some(((edit.version, operation), liveness))
+        }))
     }
 
     pub(super) fn advance(&mut self, now: Millis) -> Vec<Job> {

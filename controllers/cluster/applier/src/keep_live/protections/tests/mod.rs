@@ -10,6 +10,7 @@ use layered_secrets::Texts;
 use model::keep_live::{DigestKey, Requester};
 use model::{FieldPath, Namespace, ObjectName, TypeId};
 use serde_json::json;
+use status_store::change_log::Liveness;
 use status_store::ledger::ProposalState;
 
 pub(super) use self::world::World;

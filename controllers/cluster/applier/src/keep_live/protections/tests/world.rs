@@ -295,6 +295,7 @@ impl World {
     }
 
     pub(super) fn liveness(&self) -> Vec<Liveness> {
-        self.protections.liveness(self.now).into_values().collect()
+        let objects = self.protections.liveness(self.now);
+        objects.flat_map(|(.., rows)| rows.into_values()).collect()
     }
 }
