@@ -4,13 +4,13 @@
 //! response, so nothing here waits for a leader or for memory.
 
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::request::Parts as Head;
 use http::{HeaderValue, Method, Response};
@@ -19,7 +19,7 @@ use hyper::body::Body as _;
 use rustls_pki_types::CertificateDer;
 use serde_json::json;
 use serving::{Incoming, Leader, NoLeader, send_to_replica};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use super::ApiServer;
 use super::body::{self, Body};
@@ -38,7 +38,8 @@ const MAX_INLINE: usize = 64 << 10;
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a standby that can answer by itself waits for the leader.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(600);
-const COPY_TIMEOUT: Duration = Duration::from_millis(300);
+/// How long a review waits for its copies.
+const COPY_DELAY: Duration = Duration::from_millis(300);
 
 /// The response to a review.
 pub enum Answer {
@@ -108,13 +109,31 @@ impl ApiServer {
         self.successors.get_or_init(|| successors);
     }
 
+    /// A slow copy goes on after the review is answered or cancelled. The successor needs it only once it leads.
     async fn copy_to_successors(&self, request: ResourceRequest<'_>, body: &Bytes) {
-        let copy = |successor: &SocketAddr| {
-            let request = request.for_leader(body.clone());
-            send_to_replica(*successor, Some(&self.certificate), request)
+        let Some(successors) = self.successors.get() else {
+            return;
         };
-        let copies = self.successors.get().into_iter().flatten().map(copy);
-        let _expired = tokio::time::timeout(COPY_TIMEOUT, futures::future::join_all(copies)).await;
+        let copies = Vec::from_iter(successors.iter().map(|&successor| {
+            let request = request.for_leader(body.clone());
+            let certificate = Arc::clone(&self.certificate);
+            async move {
+                send_to_replica(successor, Some(&certificate), request)
+                    .await
+                    .is_ok()
+            }
+        }));
+
+        let (done, is_done) = oneshot::channel();
+        {
+            let mut running = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
+            while running.try_join_next().is_some() {}
+            running.spawn(async move {
+                let _expired = tokio::time::timeout(TIMEOUT, join_all(copies)).await;
+                let _answered = done.send(());
+            });
+        }
+        let _expired = tokio::time::timeout(COPY_DELAY, is_done).await;
     }
 
     pub(super) async fn handle_review(

@@ -122,6 +122,8 @@ pub struct ApiServer {
     reviews: Vec<admission::ReviewRoute>,
     /// The replicas that get a copy of each review, once this process is stopping.
     successors: std::sync::OnceLock<Vec<std::net::SocketAddr>>,
+    /// The copies that are on their way to them.
+    copies: std::sync::Mutex<tokio::task::JoinSet<()>>,
     // When a refused credential was last logged, so that a stranger cannot fill the log.
     last_rejection_logged: AtomicU64,
 }
@@ -148,6 +150,7 @@ impl ApiServer {
             forwarder: Forwarder::default(),
             reviews: Vec::new(),
             successors: std::sync::OnceLock::new(),
+            copies: std::sync::Mutex::default(),
             limits,
             last_rejection_logged: AtomicU64::new(0),
         }
