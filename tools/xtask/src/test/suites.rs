@@ -36,7 +36,7 @@ pub(super) const SLOW_END_TO_END: &[&str] = &[
     "journal::an_unwritable", "journal::on_a_shared", "kubectl_edits_of_other", "leader_election::a_leader",
     "leader_election::a_partitioned", "leader_election::shutdown", "namespaces::a_running", "namespaces::deleting",
     "namespaces::the_namespace", "nothing_ignored::changing_any_value", "overrides::operator::", "previews::clients::", "previews::omitted::",
-    "previews::refusals::applying", "recovery::", "replicas::certificates::", "restarts::a_narrowed",
+    "previews::refusals::applying", "recovery::", "replicas::certificates::", "replicas::replacement::", "restarts::a_narrowed",
     "restarts::documents", "restarts::git_follows", "saves::a_commit_request", "saves::every_outcome",
     "signing_and_templates::commits_wait", "signing_and_templates::message", "sources::deleting_a_watched",
     "sources::rules_report", "ssh::each_edit", "status::a_deletion", "status::delet", "status::warnings",

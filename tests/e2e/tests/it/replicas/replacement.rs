@@ -135,7 +135,8 @@ impl Site {
         Ok(second)
     }
 
-    /// Edits go on from before the signal until after the exit.
+    /// Edits go on from before the signal until after the exit. The last review reaches a leader that is just starting,
+    /// and the API server gives that one second, so this runs beside no tests that keep the cores busy.
     fn a_handover_keeps_every_author(&self, mut old: Pod) -> Result<Pod> {
         let company = &self.company;
         let edit = |number: usize| {
@@ -184,6 +185,8 @@ impl Site {
         company.wait_to_read(None, "kubectl get events -A", "JournalNotRecovered")?;
         company.run(&format!("kubectl delete {JOURNAL}"))?;
         company.wait_to_read(None, CONDITION, "are damaged")?;
+        // The journal has a change only until it is pushed.
+        company.env.git.set_read_only(true);
         company.run_as("ada", &format!("kubectl {}", recolor(0, "stored-again")))?;
         self.wait_for_journal("stored-again")
     }
