@@ -3,6 +3,7 @@
 //! No applier runs, so every earlier edit is still protected. `EDIT_COUNTS` has the numbers of earlier edits.
 #![allow(clippy::print_stdout, reason = "the benchmark prints its figures")]
 
+use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -119,8 +120,16 @@ impl Bench {
         let cpu = self.cpu_time()?.saturating_sub(cpu_before + idle);
 
         let measured = f64::from(u32::try_from(measured)?);
+        let mut secret_bytes = 0.0;
+        for (name, bytes) in self.secret_bytes()? {
+            let bytes = f64::from(bytes - bytes_before.get(&name).unwrap_or(&0)) / measured;
+            if bytes > 0.0 {
+                println!("  {bytes:.0} bytes to {name}");
+            }
+            secret_bytes += bytes;
+        }
         Ok(Cost {
-            secret_bytes: f64::from(self.secret_bytes()? - bytes_before) / measured,
+            secret_bytes,
             cpu_milliseconds: cpu.as_secs_f64() * 1000.0 / measured,
         })
     }
@@ -129,13 +138,15 @@ impl Bench {
         Ok(self.company.env.operator()?.usage()?.cpu_time)
     }
 
-    /// Returns the size of all Secrets that have been written, as JSON.
-    fn secret_bytes(&self) -> Result<u32> {
-        let events = self.company.env.control_plane.audit_events()?;
-        let sizes = events
-            .iter()
-            .map(|it| it["requestObject"].to_string().len());
-        Ok(u32::try_from(sizes.sum::<usize>())?)
+    /// Returns the size of all that has been written to each Secret, as JSON.
+    fn secret_bytes(&self) -> Result<BTreeMap<String, u32>> {
+        let mut sizes = BTreeMap::new();
+        for event in self.company.env.control_plane.audit_events()? {
+            let name = event["objectRef"]["name"].as_str().unwrap_or_default();
+            let size = u32::try_from(event["requestObject"].to_string().len())?;
+            *sizes.entry(name.to_owned()).or_default() += size;
+        }
+        Ok(sizes)
     }
 
     /// Returns the milliseconds of CPU for `git commit` and `git push` of the same line, without those of the server.

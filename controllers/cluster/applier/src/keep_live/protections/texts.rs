@@ -66,7 +66,8 @@ impl TextEncoder {
             let known = self.known.remove(&address(entry));
             known.unwrap_or_else(|| Arc::new(EncodedEntry::of(entry, key)))
         }));
-        all.sort_by_key(|it| (!it.is_protected, it.size));
+        // Roughly, or in a full store each edit would make its object change places with another.
+        all.sort_by_key(|it| (!it.is_protected, it.size.next_power_of_two()));
 
         let mut texts = vec![text(&Part::Header {
             version: VERSION,

@@ -193,3 +193,24 @@ fn an_unchanged_object_is_neither_copied_nor_encoded_again() {
     let for_earlier = world.protections.snapshot(Format::Digests, &third);
     assert!(!third.is_same_as(&second) && !for_earlier.is_same_as(&third));
 }
+
+#[test]
+fn an_edit_in_a_full_store_brings_back_no_other_object() {
+    let mut world = World::beside_flux();
+    for count in 0..3 {
+        world.edit(&format!("fix{count}"));
+    }
+    let mut full = world.snapshot(Format::Layers);
+    let copy = |number: usize| {
+        let mut entry = snapshot::Entry::clone(&full.entries[0]);
+        entry.id.name = ObjectName::new(format!("web-{number:04}")).unwrap();
+        Arc::new(entry)
+    };
+    full.entries = Vec::from_iter((0..2_000).map(copy));
+    let (before, left_out) = TextEncoder::default().encode(&full, &key(1));
+    assert!(left_out > 0);
+
+    Arc::make_mut(&mut full.entries[0]).object.edits[2].version *= 10;
+    let (after, _) = TextEncoder::default().encode(&full, &key(1));
+    assert_eq!(after.difference(&before).count(), 1);
+}
