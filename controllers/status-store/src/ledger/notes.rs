@@ -230,14 +230,19 @@ impl Ledger {
         });
     }
 
-    pub fn last_edit<'a>(&'a self, place: Place<'a>, name: &FieldName) -> Option<&'a FieldEdit> {
+    /// Returns the edits of a field, oldest first.
+    pub fn edits_of<'a>(
+        &'a self,
+        place: Place<'a>,
+        name: &'a FieldName,
+    ) -> impl Iterator<Item = &'a FieldEdit> {
         let edits = self.fields_of(place).map(|(_, field)| field);
-        edits.filter(|field| field.has_name(name)).last()
+        edits.filter(|field| field.has_name(name))
     }
 
     /// Returns whether the last edit of a field has put its first value back, and the cluster still has that.
     pub fn is_restored(&self, place: Place<'_>, name: &FieldName) -> bool {
-        self.last_edit(place, name).is_some_and(|field| {
+        self.edits_of(place, name).last().is_some_and(|field| {
             field.reported == Some(Reported::Restores) && field.live == Live::Edited
         })
     }

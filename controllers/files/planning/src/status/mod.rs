@@ -63,7 +63,8 @@ pub struct Subject {
 pub enum CountEdit {
     /// It has put the autoscaler's count back. Its editor stays the field's manager.
     Restored,
-    Lowered,
+    /// It is known to leave more replicas than the autoscaler had chosen.
+    Raised,
 }
 
 /// What an unwritten edit has left.

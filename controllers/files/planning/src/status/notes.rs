@@ -55,11 +55,11 @@ impl<'a> Notes<'a> {
             (Case::Settled, _) => None,
             // The build has been repaired.
             (Case::Both(_), _) if note.code == RefusalCode::BuildFailed => None,
-            // The minimum was raised to it, as advised. An autoscaler may take a lowered count back at any time.
+            // The minimum was raised to it, as advised. An autoscaler may take any other count back at any time.
             (Case::Both(fields), _)
                 if note.code == RefusalCode::Autoscaled
                     && fields.count_to_minimum == Some(Ordering::Equal)
-                    && sides.subject.count_edit != Some(CountEdit::Lowered) =>
+                    && sides.subject.count_edit == Some(CountEdit::Raised) =>
             {
                 None
             }

@@ -372,12 +372,12 @@ fn a_refused_count_is_reported_until_the_minimum_of_its_autoscaler_is_raised_to_
         is_deletion: false,
         fields: vec![".spec.replicas".into()],
     };
-    let lowered = Some(CountEdit::Lowered);
+    let raised = Some(CountEdit::Raised);
     for (minimum, edit, stays) in [
-        (2, None, true),
-        (6, None, false),
-        (6, lowered, true),
-        (7, None, true),
+        (2, raised, true),
+        (6, raised, false),
+        (6, None, true),
+        (7, raised, true),
     ] {
         let finding = scaled_under_an_autoscaler([6, minimum], vec![refused.clone()], edit);
         assert_eq!(finding.notes[0].is_some(), stays, "{minimum}");

@@ -4,15 +4,15 @@
 //! a cycle, with [`planning::status`]. This file decides which objects are due, [`live`] has their states, and
 //! [`findings`] replaces their entries.
 
+mod counts;
 mod findings;
 mod live;
 mod undocumented;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{FieldName, FieldPath, Millis, ResourceId, TargetKey};
-use planning::status::{CountEdit, Note, Subject, Unknown};
-use status_store::ledger::{Held, Kept, Ledger, Place};
+use model::{Millis, ResourceId, TargetKey};
+use planning::status::{Note, Subject, Unknown};
 use status_store::{FolderState, Uncompared, UncomparedCause};
 
 use self::live::LiveObjects;
@@ -248,7 +248,7 @@ impl BranchState {
 
             let mut subjects = target.take_subjects(|id| self.changes.is_unplanned(key, id));
             for subject in &mut subjects {
-                subject.count_edit = count_edit(&self.ledger, (key, &subject.id));
+                subject.count_edit = counts::last_edit(&self.ledger, (key, &subject.id));
                 subject.leftovers = self.applies.leftovers_of(key, &subject.id);
             }
             if !subjects.is_empty() {
@@ -267,18 +267,4 @@ impl BranchState {
             }
         }
     }
-}
-
-fn count_edit(ledger: &Ledger, place: Place<'_>) -> Option<CountEdit> {
-    let name = FieldName::from(&FieldPath::of_keys(&["spec", "replicas"]));
-    let edit = ledger.last_edit(place, &name)?;
-    // A count that is put back during a pause stays refused, and need not be an autoscaler's.
-    if ledger.is_restored(place, &name) && !edit.git.is_refused() {
-        return Some(CountEdit::Restored);
-    }
-    let number = |held: &Held| match &held.shown {
-        Kept::Value(value) => value.as_u64(),
-        Kept::Absent | Kept::Masked(_) => None,
-    };
-    (number(&edit.new)? < number(&edit.old)?).then_some(CountEdit::Lowered)
 }
