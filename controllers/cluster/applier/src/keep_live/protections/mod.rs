@@ -427,7 +427,7 @@ impl Protections {
     ) -> impl Iterator<Item = (&TargetKey, &ResourceId, Rows)> {
         self.targets.iter().flat_map(move |(key, target)| {
             let objects = target.objects.iter();
-            objects.map(move |(id, object)| (key, id, target.rows_of(object, now)))
+            objects.map(move |(id, object)| (key, id, target.liveness_of(object, now)))
         })
     }
 

@@ -25,7 +25,7 @@ impl Target {
         Vec::from_iter(objects.filter(|(_, it)| it.applier.as_ref() == Some(applier))).into_iter()
     }
 
-    pub(super) fn rows_of(&self, object: &Object, now: Millis) -> Rows {
+    pub(super) fn liveness_of(&self, object: &Object, now: Millis) -> Rows {
         // Until a write is kept the deadline moves, so the rows follow it in steps.
         let earliest = now - now % (self.timeout / 4).max(1);
         let until = object.first_kept_at.unwrap_or(earliest) + self.timeout;
