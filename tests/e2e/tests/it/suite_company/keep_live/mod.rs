@@ -177,7 +177,8 @@ fn an_edit_every_second_delays_no_release(site: &Site) -> Result<()> {
     thread::scope(|scope| {
         let _done = wait::SetOnDrop(&is_done);
         scope.spawn(|| {
-            for count in (2..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
+            // Above the counts that later scenarios look for in the whole history.
+            for count in (20..).take_while(|_| !is_done.load(Ordering::Relaxed)) {
                 for action in [busy, dependant] {
                     site.scale(action, count).unwrap();
                 }
