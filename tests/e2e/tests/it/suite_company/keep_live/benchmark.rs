@@ -24,6 +24,7 @@ static APPLICATIONS: [Action; 6] = [
 const ROUNDS: u32 = 10;
 const OBJECTS: u32 = 500;
 const RUNS: usize = 3;
+const RUNNING_REFRESHES: &str = r"kubectl get applications -n argocd -o jsonpath='{.items[*].metadata.annotations.argocd\.argoproj\.io/refresh}'";
 
 struct Measured {
     reverted: usize,
@@ -52,6 +53,10 @@ fn measure(site: &Site, first_count: u32) -> Result<Measured> {
         seconds.push(fetched.elapsed().as_secs_f64());
 
         site.wait_for_pushes()?;
+        if site.applier == Applier::ArgoCd {
+            // It drops a request that comes during a refresh, and that of the large application takes seconds.
+            site.company.wait_for(RUNNING_REFRESHES, "")?;
+        }
         site.deploy(&[])?;
         for action in &fixed {
             reverted += usize::from(site.was_reverted(action, count, since)?);
