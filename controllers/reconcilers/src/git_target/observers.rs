@@ -87,8 +87,12 @@ impl Observers {
                 Arc::clone(lookup)
             }
             None => {
+                let mut findings = recorded();
+                if let Some((_, earlier)) = handles.get(&subject.target) {
+                    findings.keep_builds_of(earlier.0.findings());
+                }
                 let (observer, handle) =
-                    Observer::new(subject.clone(), recorded(), Arc::clone(&self.host));
+                    Observer::new(subject.clone(), findings, Arc::clone(&self.host));
                 handle.use_clients(clients);
                 let _shutting_down = self.starts.send(observer);
                 let lookup = Arc::new(Lookup(handle));

@@ -274,10 +274,6 @@ fn a_kustomization_is_held_applied_passed_on_and_handed_back() {
     cluster.wait(first, flux, |claim| has_applied(claim, &cluster.tip()));
     cluster.expect("commitrequest/interrupted", "Applied", "Unknown", "Lost");
     assert_eq!(cluster.get(KUSTOMIZATION).unwrap()["spec"]["suspend"], true);
-    // Without its claim, a process that has not read the Kustomization yet refuses every save.
-    cluster.wait("branchstatus/main", no_controller, |branch| {
-        branch["status"]["targets"][0]["folder"] == "Accepted"
-    });
 
     let mut waiting = cluster.get("gittarget/demo").unwrap()["spec"].take();
     waiting["path"] = json!("elsewhere");

@@ -38,6 +38,19 @@ pub struct Found {
 }
 
 impl Findings {
+    /// Takes the builds that an earlier observer of the target has read. The status has none of their values, so
+    /// edits would wait, and a save would fail, until they are read again.
+    pub fn keep_builds_of(&mut self, mut earlier: Self) {
+        for (owner, found) in &mut self.appliers {
+            let read = earlier.appliers.remove(owner).and_then(|it| it.build);
+            if let Some((recorded, read)) = found.build.as_mut().zip(read)
+                && recorded.path == read.path
+            {
+                *recorded = read;
+            }
+        }
+    }
+
     /// Returns the tool that was seen to apply the folder.
     pub fn detected(&self) -> Option<ApplierKind> {
         let mut all = self.appliers.iter();
@@ -87,6 +100,41 @@ impl Found {
             | ApplierState::OtherSource
             | ApplierState::Gone
             | ApplierState::Unreadable => ApplierRole::Own,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::ApplierBuild;
+
+    use super::*;
+
+    fn findings(path: &str, unmodelled: Option<&str>) -> Findings {
+        let owner = ApplierOwner::ArgoCd {
+            instance: "web".to_owned(),
+        };
+        let build = ApplierBuild {
+            unmodelled: unmodelled.map(str::to_owned),
+            ..ApplierBuild::new(owner.clone(), FolderPath::new(path).unwrap())
+        };
+        let found = Found {
+            build: Some(build),
+            ..Found::default()
+        };
+        Findings {
+            appliers: [(owner, found)].into(),
+            ..Findings::default()
+        }
+    }
+
+    #[test]
+    fn a_new_observer_keeps_the_build_that_was_read_for_the_same_path() {
+        let recorded = findings("web", Some(ApplierBuild::UNREAD));
+        for (read, expected) in [("web", findings("web", None)), ("api", recorded.clone())] {
+            let mut kept = recorded.clone();
+            kept.keep_builds_of(findings(read, None));
+            assert_eq!(kept, expected);
         }
     }
 }

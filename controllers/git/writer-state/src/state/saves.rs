@@ -9,7 +9,9 @@ use std::sync::Arc;
 use model::{Author, Millis, Now, RefusalCode, TargetKey, Uid};
 use status_store::{FolderState, UnwrittenKind};
 
-use super::{Draft, DraftKind, OpenWindow, PendingWrite, Targets, WriteId, WriteQueue};
+use super::{
+    Draft, DraftKind, OpenWindow, PendingWrite, TargetState, Targets, WriteId, WriteQueue,
+};
 use crate::cycle::CycleOutcome;
 use crate::journal::{DeliveryNumber, Numbers, Sent, Settled, Settlement};
 use crate::save::{
@@ -582,7 +584,7 @@ fn awaits_first_reading(now: Now, targets: &Targets, accepted: &AcceptedSave) ->
         .saturating_sub(accepted.arrived)
         .saturating_sub(save.window.attach_timeout);
     let target = targets.get(&save.target);
-    overdue < APPLIER_WAIT && target.is_some_and(|it| it.folder.waits_for_appliers())
+    overdue < APPLIER_WAIT && target.is_some_and(TargetState::waits_for_appliers)
 }
 
 /// Returns why the target's edits do not reach Git, which a "nothing to commit" result would hide.

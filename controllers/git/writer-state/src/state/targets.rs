@@ -381,6 +381,13 @@ impl TargetState {
         }
     }
 
+    /// Returns whether its appliers are still to be read. Its settings show that before any scan does.
+    pub(super) fn waits_for_appliers(&self) -> bool {
+        let shared = self.config.coordination.iter();
+        let mut builds = shared.flat_map(|it| &it.sharing.builds);
+        builds.any(model::ApplierBuild::is_unread) || self.folder.waits_for_appliers()
+    }
+
     /// Asks for snapshots of the objects with entries of this kind, which may be writable now.
     pub(super) fn reconsider(&mut self, kind: UnwrittenKind) {
         let objects = || {

@@ -128,6 +128,10 @@ impl BranchState {
         }
         for key in std::mem::take(&mut self.changed_meanwhile) {
             self.targets.reconsider_refusals_of(&key);
+            // The scan has refused the folder under settings that it no longer has.
+            let target = self.targets.get(&key);
+            self.ls_remote_wanted |=
+                target.is_some_and(|it| matches!(it.folder, FolderState::Refused(_)));
         }
     }
 

@@ -276,6 +276,47 @@ fn a_save_waits_a_while_for_the_appliers_to_be_read() {
     assert_eq!(sim.result("in-time"), (SaveResult::NoWindow, None));
 }
 
+/// Returns the settings of a folder whose applier has this setting without a model.
+fn applied_with(unmodelled: Option<&str>) -> BranchMessage {
+    let BranchMessage::ConfigureTarget(mut shared) = config("a") else {
+        unreachable!("a configuration was asked for")
+    };
+    let owner = model::ApplierOwner::ArgoCd {
+        instance: "web".to_owned(),
+    };
+    let mut coordination = crate::applier::Coordination::default();
+    coordination.sharing.builds.push(model::ApplierBuild {
+        unmodelled: unmodelled.map(str::to_owned),
+        ..model::ApplierBuild::new(owner, shared.folder.clone())
+    });
+    shared.coordination = Some(coordination);
+    BranchMessage::ConfigureTarget(shared)
+}
+
+#[test]
+fn a_save_waits_for_an_unread_applier_that_no_scan_has_met() {
+    let mut sim = Simulation::settled();
+    sim.send(applied_with(Some(model::ApplierBuild::UNREAD)));
+    sim.save(empty_save("s", "alice"));
+    sim.advance(10_000);
+    assert_eq!(sim.status("s"), SaveStatus::WaitingForWindow);
+
+    sim.send(applied_with(None));
+    sim.advance(1_000);
+    assert_ne!(sim.status("s"), SaveStatus::WaitingForWindow);
+}
+
+#[test]
+fn a_folder_that_was_refused_under_earlier_settings_is_scanned_again_at_once() {
+    let mut sim = Simulation::settled();
+    sim.send(applied_with(Some(model::ApplierBuild::UNREAD)));
+    sim.drain();
+    sim.send(BranchMessage::Refresh);
+    sim.send(applied_with(None));
+    sim.end_with_scan('1', FolderState::Refused(refused_folder::issues()));
+    assert!(sim.running.as_ref().is_some_and(|next| next.ls_remote));
+}
+
 #[test]
 fn after_a_kill_a_save_is_on_the_remote_once_with_its_window() {
     for (has_window, is_closed, has_landed) in [
