@@ -70,13 +70,16 @@ impl BranchState {
         has_moved: bool,
         effects: &mut Vec<Effect>,
     ) {
-        let key = draft.target_key();
+        let (key, outcome) = (draft.target_key(), refused_folder(&issues));
+        let state = FolderState::Refused(issues);
+        // A refusal under settings that are incomplete, or have been replaced since, is not the write's fault.
+        let is_premature = state.waits_for_appliers() || self.changed_meanwhile.contains(key);
         let may_wait = self.targets.get_mut(key).is_some_and(|target| {
-            target.refused_by_write |= target.folder == FolderState::Accepted;
+            target.refused_by_write |= target.folder == FolderState::Accepted && !is_premature;
             has_moved || !target.refused_by_write
         });
-        self.defer(draft, refused_folder(&issues), may_wait);
-        self.take_folder(key, FolderState::Refused(issues), effects);
+        self.defer(draft, outcome, may_wait);
+        self.take_folder(key, state, effects);
     }
 
     fn take_verdict(

@@ -193,6 +193,24 @@ fn rescanning_the_same_commit_does_not_clear_a_refusal_found_by_a_write() {
 }
 
 #[test]
+fn an_edit_that_is_refused_under_replaced_settings_is_planned_again_at_once() {
+    let mut sim = Simulation::settled();
+    sim.send(delivery("a", "edited", 1, "alice"));
+    sim.advance(5_000);
+    let BranchMessage::ConfigureTarget(mut replaced) = config("a") else {
+        unreachable!("a configuration was asked for")
+    };
+    replaced.prune = manifests::PruneMode::Never;
+    sim.send(BranchMessage::ConfigureTarget(replaced));
+
+    sim.end_with_scan('1', FolderState::Accepted);
+    sim.end_with_scan('1', FolderState::Accepted);
+    let drafts = &sim.running.as_ref().unwrap().drafts;
+    let authors = Vec::from_iter(drafts.iter().map(|draft| draft.author()));
+    assert_eq!(authors, [author("alice")]);
+}
+
+#[test]
 fn edits_beyond_the_limit_are_refused_and_pause_no_other_target() {
     let mut sim = Simulation::settled();
     for version in 1..=100 {

@@ -307,17 +307,6 @@ fn a_save_waits_for_an_unread_applier_that_no_scan_has_met() {
 }
 
 #[test]
-fn a_folder_that_was_refused_under_earlier_settings_is_scanned_again_at_once() {
-    let mut sim = Simulation::settled();
-    sim.send(applied_with(Some(model::ApplierBuild::UNREAD)));
-    sim.drain();
-    sim.send(BranchMessage::Refresh);
-    sim.send(applied_with(None));
-    sim.end_with_scan('1', FolderState::Refused(refused_folder::issues()));
-    assert!(sim.running.as_ref().is_some_and(|next| next.ls_remote));
-}
-
-#[test]
 fn after_a_kill_a_save_is_on_the_remote_once_with_its_window() {
     for (has_window, is_closed, has_landed) in [
         (true, false, false),
