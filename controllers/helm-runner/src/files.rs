@@ -83,7 +83,15 @@ impl Location<'_> {
 }
 
 impl ChartFiles {
+    /// Reads an archive as Helm does, which applies ignore rules only to a directory.
     pub(crate) fn unpack(archive: impl Read) -> io::Result<Self> {
+        let mut chart = Self::extract(archive)?;
+        chart.files.remove(".helmignore");
+        Ok(chart)
+    }
+
+    /// Reads an archive as the directory that it was made of.
+    pub(crate) fn extract(archive: impl Read) -> io::Result<Self> {
         let mut chart = Self::default();
         // The outer limit covers headers, which the library reads whole.
         let mut archive = tar::Archive::new(MultiGzDecoder::new(archive).take(2 * MAX_BYTES));
@@ -98,10 +106,7 @@ impl ChartFiles {
             if !kind.is_file() {
                 return Err(irregular(path));
             }
-            // Helm applies ignore rules to a directory, but not to an archive.
-            if path != ".helmignore" {
-                chart.add(path, entry)?;
-            }
+            chart.add(path, entry)?;
         }
         chart.checked()
     }
@@ -348,6 +353,18 @@ pub(crate) mod tests {
                 .unwrap();
             assert!(error.to_string().contains(expected), "{path}: {error}");
         }
+    }
+
+    #[test]
+    fn only_an_extracted_archive_keeps_its_ignore_rules() {
+        let files: [(&str, &[u8]); 2] = [("web/Chart.yaml", b""), ("web/.helmignore", b"*.md")];
+        let packed = archive(EntryType::Regular, &files);
+        let read = [
+            ChartFiles::unpack(&packed[..]),
+            ChartFiles::extract(&packed[..]),
+        ];
+        let has_rules = read.map(|chart| chart.unwrap().get(".helmignore").is_some());
+        assert_eq!(has_rules, [false, true]);
     }
 
     #[test]

@@ -94,6 +94,15 @@ impl Renderer {
         self.prepare(files, lacks_defaults)
     }
 
+    /// Prepares a packed chart as Argo CD does. It renders the extracted directory, to which `.helmignore` applies.
+    ///
+    /// # Errors
+    /// Fails if it is no chart, or exceeds a limit.
+    pub fn load_extracted(&mut self, archive: &[u8]) -> Result<Arc<Chart>, Failure> {
+        let files = ChartFiles::extract(archive).map_err(|error| unreadable("archive", &error))?;
+        self.prepare(files, false)
+    }
+
     /// Prepares a chart in Git. `pull` returns the archive for a dependency's repository, name and version.
     ///
     /// # Errors

@@ -154,7 +154,12 @@ impl Session {
                         version: version.as_deref(),
                     },
                 )?;
-                self.in_turn(release, |renderer| renderer.load_archive(&archive, false))
+                let owner = self.selected.as_ref().and_then(|it| it.owner.as_ref());
+                let is_of_argo_cd = matches!(owner, Some(ApplierOwner::ArgoCd { .. }));
+                self.in_turn(release, |renderer| match is_of_argo_cd {
+                    true => renderer.load_extracted(&archive),
+                    false => renderer.load_archive(&archive, false),
+                })
             }
             ChartSource::OtherRepository(chart) => self.load_from_git(release, chart),
             ChartSource::Unknown(reason) => Err(permanent(
