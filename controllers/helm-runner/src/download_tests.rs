@@ -50,6 +50,7 @@ fn charts_and_dependencies_are_pulled_with_the_users_login() {
             release,
             values: &helm::Values::default(),
             prints_values: false,
+            is_as_in_git: false,
         };
         let chart = runner.load(release, source, files.tree());
         chart

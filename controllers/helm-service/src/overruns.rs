@@ -95,6 +95,7 @@ impl Overruns {
             values,
             options,
             prints_values,
+            ..
         } = render.request;
         let place = (render.target, &render.chart.digest, render.capabilities);
         self.hasher
@@ -135,6 +136,7 @@ impl Overrun {
             values: &self.values,
             options: self.options,
             prints_values: self.prints_values,
+            is_as_in_git: false,
         };
         while self.is_wanted() {
             let result = queue.while_idle(|renderer, is_needed| {

@@ -89,6 +89,7 @@ fn a_render_beyond_its_limit_waits_gives_way_to_others_and_wakes_its_branch_when
             values: &helm::Values::default(),
             options: helm::RenderOptions::default(),
             prints_values: false,
+            is_as_in_git: false,
         };
         let output = turns(&service, timeout, &waker).render(Render {
             target: &target,

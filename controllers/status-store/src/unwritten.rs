@@ -71,6 +71,8 @@ pub enum UncomparedCause {
     Skipped,
     /// They lack fields, and the applied commit is not known.
     ApplierUnknown,
+    /// Their charts cannot be rendered at the moment.
+    NotRendered,
     /// Their comparison has not run yet.
     Due,
     /// Their comparison has failed, and is repeated.

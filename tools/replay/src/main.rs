@@ -29,7 +29,7 @@ use clap::Parser;
 
 use self::cluster::Origin;
 use self::history::History;
-use self::operator::{Operator, Options};
+use self::operator::{Operator, Options, Tally};
 use self::render::Renderer;
 use self::replay::Replay;
 use self::report::Report;
@@ -70,6 +70,9 @@ struct Arguments {
     /// Print each commit's edits, and the planner's diff.
     #[arg(long)]
     diff: bool,
+    /// Replay no edit, and compare the product's render of each applier with that of the real programs.
+    #[arg(long, conflicts_with = "diff")]
+    chains: bool,
     /// Keep the output of kustomize and Helm here for later runs. It may have the repository's Secrets.
     #[arg(long, value_name = "DIRECTORY")]
     cache: Option<PathBuf>,
@@ -109,6 +112,17 @@ fn run(arguments: &Arguments) -> Result<()> {
         operator: Operator::new(&origin, arguments.options)?,
         last: Vec::new(),
     };
+    if arguments.chains {
+        let mut tally = Tally::default();
+        for (position, commit) in commits.iter().enumerate() {
+            let trees = [history.tree(&commit.parent)?, history.tree(&commit.id)?];
+            let judged = replay.chains(commit, &trees, position == 0, &mut tally);
+            judged.with_context(|| format!("cannot render {}", commit.id))?;
+        }
+        print!("{tally}");
+        return Ok(());
+    }
+
     let mut report = Report::default();
     for commit in &commits {
         let trees = [history.tree(&commit.parent)?, history.tree(&commit.id)?];

@@ -1,5 +1,6 @@
 //! Replays one commit.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::rc::Rc;
 
@@ -10,7 +11,7 @@ use similar::TextDiff;
 use crate::cluster::{Cluster, Follower, Origin};
 use crate::difference::{Change, Difference, Obstacle, Unrendered};
 use crate::history::Commit;
-use crate::operator::{Operator, Options, Planned, Site};
+use crate::operator::{Operator, Options, Planned, Site, Tally};
 use crate::render::Renderer;
 use crate::roots::Root;
 use crate::tree::{Tree, is_yaml};
@@ -98,6 +99,36 @@ impl Replay<'_> {
             is_only_version: false,
             details: String::new(),
         })
+    }
+
+    /// Compares the chains of every cluster with the real programs, as far as a commit changes them, or wholly.
+    pub(crate) fn chains(
+        &mut self,
+        commit: &Commit,
+        trees: &[Rc<Tree>; 2],
+        takes_all: bool,
+        tally: &mut Tally,
+    ) -> Result<()> {
+        for root in 0..self.roots.len() {
+            let before = self.cluster(root, &trees[0])?;
+            let after = self.derived(root, &before, trees)?;
+            let appliers = before.appliers.values();
+            for destination in BTreeSet::from_iter(appliers.map(|it| it.destination.as_deref())) {
+                let site = Site {
+                    renderer: self.renderer,
+                    name: &self.roots[root].name,
+                    cluster: &before,
+                    destination,
+                    shared_with: &[],
+                    commit: &commit.parent,
+                    tree: &trees[0],
+                };
+                let next = (&*trees[1], &*after);
+                self.operator.judge_chains(&site, next, takes_all, tally)?;
+            }
+            self.last[root] = (Rc::clone(&trees[1]), after);
+        }
+        Ok(())
     }
 
     /// Says why a commit changes no object. Many files without a reader point to a missing root.

@@ -41,6 +41,8 @@ impl ChartRenderer for ParentCharts<'_> {
                     values: &values,
                     options,
                     prints_values: false,
+                    // Its layers include the inline values of the live parent.
+                    is_as_in_git: false,
                 },
             )
         });

@@ -4,12 +4,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::task::Waker;
 
+use manifests::text_check::passwords::possible_secrets;
 use model::{ApplierOwner, CommitId, FileTree, FolderPath, IssueKind};
 use serde_json::Value;
 
 use crate::Values;
 use crate::carrier::{Deployed, FailedUpgrade, Release};
 use crate::search::{Found, Request, search};
+
+const UNSHOWN: &str = ", which is not shown because it may quote a secret value";
+/// In characters. A status has room for few such messages.
+const MAX_ERROR_LENGTH: usize = 400;
+/// How many of its first characters count as a quote of a secret.
+const QUOTED_LENGTH: usize = 6;
 
 /// Runs Helm. Every method may block.
 pub trait Program {
@@ -240,6 +247,34 @@ pub struct RenderRequest<'a> {
     pub options: RenderOptions,
     /// Adds a document whose only key is `effectiveValues`, with `.Values` as JSON. Such a render is never cached.
     pub prints_values: bool,
+    /// Whether the chart and all values but the hidden ones are those of a commit, without any text of an edit.
+    pub is_as_in_git: bool,
+}
+
+impl RenderRequest<'_> {
+    /// Takes Helm's error out of a failure, and adds it to the message unless it may quote a secret.
+    pub fn explain(&self, chart: &Chart, failure: &mut Failure) {
+        let Some(error) = failure.output.as_mut().map(std::mem::take) else {
+            return;
+        };
+        if !self.is_as_in_git || error.is_empty() {
+            return;
+        }
+        let mut all = yaml::values(&chart.defaults).unwrap_or_default();
+        all.push(self.values.all());
+        let mut secrets = all.iter().flat_map(possible_secrets);
+        // Helm may cut a value short, or escape its end.
+        let quotes_secret = secrets.any(|it| error.contains(&format!("{it:.QUOTED_LENGTH$}")));
+        if quotes_secret || !self.values.hidden.is_null() {
+            return failure.message.push_str(UNSHOWN);
+        }
+        let lines = error.lines().map(str::trim);
+        let lines = lines.filter(|it| !it.is_empty() && !it.starts_with("Use --debug"));
+        let mut error = Vec::from_iter(lines).join(" ");
+        error.retain(|letter| !letter.is_control());
+        let error = error.trim_start_matches("Error: ");
+        failure.message = format!("{}: {error:.MAX_ERROR_LENGTH$}", failure.message);
+    }
 }
 
 /// Why there is no chart or no render.
@@ -267,10 +302,63 @@ impl Failure {
         }
     }
 
+    /// Says why some files give no objects.
+    pub fn not_rendered(reason: String, remedy: &str) -> Self {
+        Self {
+            issue: IssueKind::HelmRenderFailed,
+            ..Self::unknown_values(reason, remedy)
+        }
+    }
+
     pub fn not_stored() -> Self {
         Self::unknown_values(
             "the release has no Secret",
             "let Helm store the release in Secrets, or make the change in Git",
         )
+    }
+}
+
+#[test]
+fn helms_error_is_shown_only_if_it_cannot_quote_a_secret() {
+    use serde_json::json;
+    let explained = |error: &str, hidden: Value, is_as_in_git| {
+        let request = RenderRequest {
+            release: &ReleaseName {
+                namespace: "shop".to_owned(),
+                name: "web".to_owned(),
+            },
+            values: &Values {
+                layers: vec![json!({"password": "correct-horse"})],
+                parameters: Vec::new(),
+                hidden,
+            },
+            options: RenderOptions::default(),
+            prints_values: false,
+            is_as_in_git,
+        };
+        let mut failure = Failure {
+            output: Some(error.to_owned()),
+            ..Failure::not_rendered("it fails".to_owned(), "")
+        };
+        let chart = Chart {
+            defaults: "adminPassword: battery-staple\n".to_owned(),
+            ..Chart::default()
+        };
+        request.explain(&chart, &mut failure);
+        assert_eq!(failure.output.as_deref(), Some(""));
+        failure.message
+    };
+
+    let error =
+        "Error: at web.yaml:3\n  a host is required\n\nUse --debug flag to render out invalid YAML";
+    let unshown = format!("it fails{UNSHOWN}");
+    assert_eq!(
+        explained(error, Value::Null, true),
+        "it fails: at web.yaml:3 a host is required"
+    );
+    assert_eq!(explained(error, Value::Null, false), "it fails");
+    assert_eq!(explained(error, json!({"host": "db"}), true), unshown);
+    for quote in ["Error: correct-horse is short", "Error: 'batter…' is weak"] {
+        assert_eq!(explained(quote, Value::Null, true), unshown);
     }
 }

@@ -6,11 +6,12 @@
 //! [`secrets`] keep out what an applier filled in. Edits of the output of [`charts`] become
 //! Helm values. What the files cannot take goes to the [`settings`] of its applier. [`conflicts`] has the rule for an edit of what Git has changed too, and [`pause`] keeps temporary values out.
 //!
-//! [`status`] compares without planning a write. [`overrides`] records what an override hides, and ends it.
+//! A [`chain`] renders what one applier deploys. [`status`] compares without planning a write. [`overrides`] records what an override hides, and ends it.
 //!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
 
 mod autoscalers;
+pub mod chain;
 mod charts;
 pub mod compare;
 pub mod conflicts;
@@ -32,8 +33,8 @@ mod tests;
 mod withholding;
 
 pub use charts::{
-    Commits, Helm, HelmReport, Live, MAX_COMMITS, Remover, SideEffect, applier_key, is_helms,
-    release_key,
+    Candidate, Commits, Helm, HelmReport, InstalledRelease, Live, MAX_COMMITS, Releases, Remover,
+    SideEffect, applier_key, is_helms, release_key,
 };
 pub use doubts::Doubt;
 pub use guard::{ApplierFacts, SecretGuard, Withheld, WithheldReason, leave_out};

@@ -11,7 +11,7 @@ use kustomize::{Cache, ImageReference, order};
 use manifests::has_token_at;
 use model::applier_build::Overrides;
 use model::fields::{copy_fields, diff_by_name};
-use model::{ApplierOwner, FieldPath, FileTree, ReadError, RepoPath};
+use model::{ApplierBuild, ApplierOwner, FieldPath, FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use crate::images::{Images, Notation, mark_entry};
@@ -100,6 +100,14 @@ impl Route {
                 [&[key("spec")], &source[..], &[key("kustomize")]].concat(),
                 build.overrides,
             ))
+        })
+    }
+
+    /// Returns the child's build with the settings of a document.
+    pub fn build_in(&self, document: &Value) -> Option<ApplierBuild> {
+        Some(ApplierBuild {
+            overrides: self.settings_in(document)?.1,
+            ..self.build.clone()?
         })
     }
 

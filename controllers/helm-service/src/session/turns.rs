@@ -32,8 +32,12 @@ impl Turns {
             return Err(failure);
         }
         let output = self.take(|renderer| {
-            let output = renderer.render(render.chart, render.request, render.capabilities)?;
-            within_node_limit(OUTPUT, output)
+            let output = renderer.render(render.chart, render.request, render.capabilities);
+            let output = output.map_err(|mut failure| {
+                render.request.explain(render.chart, &mut failure);
+                failure
+            });
+            within_node_limit(OUTPUT, output?)
         });
         output.inspect_err(|failure| {
             if failure.issue == IssueKind::HelmTimeLimit {

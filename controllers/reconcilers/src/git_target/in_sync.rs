@@ -150,6 +150,12 @@ fn uncompared(view: &TargetView) -> Option<(Reason, String)> {
                 "{objects} lack fields that Git has, and the applied commit is not known; see the condition AppliersObserved"
             ),
         ),
+        UncomparedCause::NotRendered => (
+            Reason::NotCompared,
+            format!(
+                "{objects} are compared with Git once their charts can be rendered; Helm is busy, or a chart or the cluster cannot be reached"
+            ),
+        ),
         UncomparedCause::Failed => (
             Reason::NotCompared,
             format!(

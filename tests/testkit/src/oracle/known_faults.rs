@@ -7,15 +7,10 @@ use super::record::Record;
 pub enum KnownFault {
     PipelineUndoesDeletion,
     UpgradeRefusesEdit,
-    ChartIsComparedOnlyOnceApplied,
 }
 
 impl KnownFault {
-    pub const ALL: [Self; 3] = [
-        Self::PipelineUndoesDeletion,
-        Self::UpgradeRefusesEdit,
-        Self::ChartIsComparedOnlyOnceApplied,
-    ];
+    pub const ALL: [Self; 2] = [Self::PipelineUndoesDeletion, Self::UpgradeRefusesEdit];
 }
 
 impl Record {
@@ -26,20 +21,12 @@ impl Record {
 
 /// Returns the faults that have occurred: without the excuse of any of them, the run breaks more rules.
 pub fn known_faults(record: &mut Record) -> Vec<KnownFault> {
-    let failures = failures_of(record);
+    let failures = super::check(record).len();
     let mut occurred = KnownFault::ALL.to_vec();
     occurred.retain(|fault| {
         record.unexcused = Some(*fault);
-        failures_of(record) > failures
+        super::check(record).len() > failures
     });
     record.unexcused = None;
     occurred
-}
-
-fn failures_of(record: &Record) -> usize {
-    let of_status = record
-        .rests
-        .iter()
-        .flat_map(|rest| super::compared(record, rest));
-    super::check(record).len() + of_status.count()
 }

@@ -36,8 +36,6 @@ pub struct Record {
     pub supplied: BTreeSet<Key>,
     /// Only printed: a fault excuses nothing.
     pub faults: Vec<(Timestamp, String)>,
-    /// The moments at which the status was judged.
-    pub rests: Vec<super::Rest>,
     /// The objects that a chart renders.
     pub charted: BTreeSet<String>,
     /// The one known fault that is not excused, to see whether it has occurred.

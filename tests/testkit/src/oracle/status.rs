@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use super::KnownFault;
 use super::conflict::whole;
 use super::edits::names;
 use super::record::{EXISTS, Fields, Key, Record, Role, is_header};
@@ -34,13 +33,8 @@ pub struct Listed {
 
 /// Rule 8: each person's differing field is reported, and no agreeing one.
 pub fn compared(record: &Record, rest: &Rest) -> Vec<String> {
-    let is_judged = |object: &String| {
-        let is_unapplied_chart = record.charted.contains(object) && rest.applied < record.tip();
-        !(is_unapplied_chart && record.excuses(KnownFault::ChartIsComparedOnlyOnceApplied))
-    };
-    let silent = differing(rest).filter(|key| {
-        is_judged(&key.object) && is_persons(record, rest, key) && !is_told(record, rest, key)
-    });
+    let silent =
+        differing(rest).filter(|key| is_persons(record, rest, key) && !is_told(record, rest, key));
     let mut failures = Vec::from_iter(
         silent.map(|key| format!("{}:{} differs without a report", key.object, key.field)),
     );
@@ -48,7 +42,7 @@ pub fn compared(record: &Record, rest: &Rest) -> Vec<String> {
     let alarms = rest
         .listed
         .iter()
-        .filter(|listed| is_judged(&listed.object) && !is_true(record, rest, listed));
+        .filter(|listed| !is_true(record, rest, listed));
     failures.extend(alarms.map(|listed| format!("{listed:?} agrees with Git")));
 
     let fits = match rest.in_sync {

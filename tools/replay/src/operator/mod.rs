@@ -1,9 +1,10 @@
 //! Calls the planner as the branch writer does, for a target that `init --apply` has just created.
 //!
 //! No cluster runs. `census` makes up the live appliers, `live` the edited objects, and `session` answers the planner's
-//! questions, all from the rendered state.
+//! questions, all from the rendered state. `chains` compares the product's renders with that state.
 
 mod census;
+mod chains;
 mod live;
 mod session;
 
@@ -26,6 +27,7 @@ use planning::{Helm, Live, Plan, Planner};
 use serde_json::Value;
 use toolchain::{Tool, Tools};
 
+pub(crate) use self::chains::Tally;
 use self::session::{Charts, Objects};
 use crate::cluster::{Applier, Cluster, Origin};
 use crate::difference::Change;
@@ -118,8 +120,7 @@ impl<'a> Operator<'a> {
             }
         }
 
-        let mut settings = Settings::from(&helm_values());
-        (settings.index, settings.sources) = (policy.index.clone(), Arc::clone(&policy.sources));
+        let settings = settings_of(&policy);
         let mut charts = Charts::new(&mut self.helm, site, self.origin);
         let mut objects = Objects::new(site, &policy.capture, changes);
         let key = (site.name.to_owned(), site.destination.map(String::from));
@@ -303,6 +304,14 @@ impl<'a> Site<'a> {
         let appliers = self.cluster.appliers.values();
         let here = appliers.filter(|it| it.destination.as_deref() == self.destination);
         here.flat_map(|applier| self.objects_of(applier).map(move |it| (applier, it)))
+    }
+}
+
+fn settings_of(policy: &Policy) -> Settings {
+    Settings {
+        index: policy.index.clone(),
+        sources: Arc::clone(&policy.sources),
+        ..Settings::from(&helm_values())
     }
 }
 

@@ -122,6 +122,7 @@ impl Program for Charts<'_> {
             values,
             options,
             prints_values,
+            ..
         } = request;
         let key = digest(&(&chart.digest, release, values, options, prints_values));
         self.site

@@ -5,6 +5,8 @@
     reason = "the test runs git and the benchmark"
 )]
 
+mod chains;
+
 use std::fs;
 use std::process::Command;
 
@@ -63,10 +65,18 @@ impl Repository {
     }
 
     fn replay(&self, flags: &[&str]) -> String {
+        self.run_with("--diff", flags)
+    }
+
+    fn judge_chains(&self, flags: &[&str]) -> String {
+        self.run_with("--chains", flags)
+    }
+
+    fn run_with(&self, mode: &str, flags: &[&str]) -> String {
         let mut replay = Command::new(env!("CARGO_BIN_EXE_replay"));
         run(replay
             .arg(self.0.path())
-            .args(["--diff", "--url", URL])
+            .args([mode, "--url", URL])
             .args(flags))
     }
 }

@@ -324,6 +324,7 @@ impl Release {
                 values: &self.values(false),
                 options: self.options,
                 prints_values: false,
+                is_as_in_git: true,
             },
         )
     }

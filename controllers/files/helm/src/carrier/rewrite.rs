@@ -187,6 +187,11 @@ fn literal(pattern: &Value) -> String {
 }
 
 impl Release {
+    /// Whether anything of a person may change its output after Helm.
+    pub fn is_rewritten(&self) -> bool {
+        !self.rewrites.is_empty()
+    }
+
     /// Describes something that may change a field after Helm has rendered it.
     pub fn rewriter_of(&self, object: &Edit, field: &FieldPath) -> Option<&str> {
         let found = self.rewrites.iter().find(|rewrite| {

@@ -148,6 +148,7 @@ impl Search<'_, '_> {
             options: self.request.options,
             values,
             prints_values,
+            is_as_in_git: *values == self.request.values,
         })?)
     }
 

@@ -183,6 +183,7 @@ impl Search<'_> {
             options: self.request.options,
             values,
             prints_values,
+            is_as_in_git: *values == self.request.values,
         };
         let output = (self.program)(&request)?;
         Render::parse(&crate::post_render(output, &self.request.post_renderers)?)

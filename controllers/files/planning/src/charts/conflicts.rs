@@ -1,5 +1,6 @@
 //! Puts the edits of chart output to the rule for conflicts. Git's side is the release as each commit renders it.
 
+use helm::carrier::Stop;
 use helm::{ChartSource, Failure, Program};
 use manifests::plan::wanted_whole;
 use manifests::text_check::{all_text, scalars};
@@ -27,10 +28,8 @@ impl Git for ReleaseInGit<'_> {
     type Error = Failure;
 
     fn render(&mut self, commit: &CommitId) -> Result<Option<Rendering>, Failure> {
-        match self.earlier.at(self.program, commit, self.edit) {
-            Err(failure) if !failure.is_transient => Ok(None),
-            rendered => Ok(rendered?.map(|manifest| self.earlier.rendering(manifest, self.edit))),
-        }
+        let rendered = self.earlier.at(self.program, commit, self.edit)?;
+        Ok(rendered.map(|manifest| self.earlier.rendering(manifest, self.edit)))
     }
 
     fn since_base(&mut self) -> Result<Range, Failure> {
@@ -80,7 +79,7 @@ impl Earlier<'_> {
         program: &mut dyn Program,
         work: &mut Work<'_>,
         differences: &mut manifests::plan::Differences,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), Stop> {
         for edit in &mut work.edits {
             if edit.changed_fields().is_none() {
                 continue;
@@ -98,7 +97,7 @@ impl Earlier<'_> {
             if !has_moved && self.is_deployed() && edit.replaced_texts().next().is_none() {
                 continue;
             }
-            let now = self.at_tip(program, edit)?;
+            let now = self.in_tree(program, self.workspace.tree, edit)?;
             if let Some(live) = self.live.filter(|_| is_listed) {
                 // Without a stored manifest, the object was compared with this render.
                 *edit = edit.clone().with_old_values_in(&now);

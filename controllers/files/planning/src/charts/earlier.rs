@@ -1,6 +1,6 @@
 //! Renders a release as earlier commits have it, since the cluster may be behind Git.
 
-use helm::carrier::{Release, Workspace};
+use helm::carrier::{Release, Stop, Workspace};
 use helm::search::{Manifest, manifests};
 use helm::{ChartSource, Failure, Program};
 use model::{CommitId, DesiredObject, FileTree};
@@ -9,6 +9,7 @@ use serde_json::Value;
 use super::Live;
 use super::select::Group;
 use super::versions::Version;
+use crate::chain::{Chain, ChartStages};
 use crate::parents::Parents;
 
 /// How many versions are rendered, apart from the deployed one.
@@ -118,36 +119,31 @@ impl Earlier<'_> {
         let mut rendered = None;
         if let Some(commits) = self.versions.commits {
             commits.read(commit, &mut |tree| {
-                let (folder, mut parents) = (
-                    &mut self.versions.new_folder(),
-                    Parents::new(program, self.live),
-                );
-                let release = self.versions.release_in(
-                    &self.group.release,
-                    (folder, tree),
-                    Some(&mut parents),
-                );
-                rendered = match release {
-                    Ok(release) => release
-                        .filter(Release::is_readable)
-                        .map(|release| self.render(program, self.with_hidden(release), tree)),
-                    Err(failure) => Some(Err(failure)),
-                };
+                rendered = Some(self.in_tree(program, tree, object));
             });
         }
-        Ok(rendered
-            .transpose()?
-            .map(|all| self.manifest_of(object, all)))
+        match rendered.transpose() {
+            Err(Stop::Refused(failure)) if failure.is_transient => Err(failure),
+            rendered => Ok(rendered.ok().flatten()),
+        }
     }
 
-    /// Returns an object as the plan's files render it, or null.
-    pub(super) fn at_tip(
+    /// Returns an object as some files render it, or null.
+    pub(super) fn in_tree(
         &self,
         program: &mut dyn Program,
+        tree: FileTree<'_>,
         object: &DesiredObject,
-    ) -> Result<Value, Failure> {
-        let all = self.render(program, self.group.release.clone(), self.workspace.tree)?;
-        Ok(self.manifest_of(object, all))
+    ) -> Result<Value, Stop> {
+        let chain = Chain::of_chart(ChartStages {
+            release: &self.group.release,
+            name: &self.group.name,
+            read_from: self.workspace.tree.files,
+            reader: self.versions.reader,
+            live: self.live,
+        });
+        let deployed = chain.render(tree, Some(program))?;
+        Ok(deployed.find(object).cloned().unwrap_or_default())
     }
 
     /// Finds an object among the deployed manifests.
@@ -160,12 +156,5 @@ impl Earlier<'_> {
             manifest["kind"] == *object.served().kind
                 && manifest["metadata"]["name"] == object.id().name.as_str()
         })
-    }
-
-    fn manifest_of(&self, object: &DesiredObject, all: Vec<Manifest>) -> Value {
-        all.into_iter()
-            .find(|manifest| manifest.is(object, &self.group.name.namespace))
-            .map(|manifest| manifest.value)
-            .unwrap_or_default()
     }
 }

@@ -82,7 +82,10 @@ impl Reducer<'_, '_> {
             fields.clear();
             texts.clear();
         }
-        failure.message.insert_str(0, "the edit may repeat a secret, because the deployed values of its release are not known: ");
+        // Known values would not help an edit whose chart does not render.
+        if failure.issue != IssueKind::HelmRenderFailed {
+            failure.message.insert_str(0, "the edit may repeat a secret, because the deployed values of its release are not known: ");
+        }
         work.refusals
             .push(failed(edit.id(), &failure).of_fields(&texts));
     }

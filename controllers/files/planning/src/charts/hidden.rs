@@ -42,14 +42,13 @@ impl Group {
 
         // What a person removed before the deployed version may have moved into a Secret. Our own removals have not.
         let has_other_source = self.release.owner.is_none() || self.release.may_lack_values(None);
-        let is_behind = !has_other_source
-            && versions
-                .of(self, Some(parents))
-                .iter()
-                .any(|version| version.release.values_in_git() == *deployed);
+        if !has_other_source && versions.have_had(self, parents, deployed) {
+            self.release.hidden = Value::Null;
+            return;
+        }
         let mut newer = &self.release;
         for version in versions.of(self, Some(parents)) {
-            if newer.is_within(deployed) && !version.is_replaced_by_us && !is_behind {
+            if newer.is_within(deployed) && !version.is_replaced_by_us {
                 break;
             }
             newer = &version.release;

@@ -6,12 +6,13 @@
 //! objects. `templates` edits the literal text of a chart, and `post_renderers` patches its output.
 //! `side_effects` asks the cluster about what a value changes besides.
 //! `new_objects` compares new objects with the output of releases, and `items` plans those that a list in the values takes.
-//! `live`, `removal` and `rollback` are for the operator.
+//! `installed`, `live`, `removal` and `rollback` are for the operator.
 
 mod conflicts;
 mod earlier;
 mod edit;
 mod hidden;
+mod installed;
 mod items;
 mod line_break;
 mod live;
@@ -41,9 +42,11 @@ use serde_json::Value;
 
 use self::versions::Versions;
 use crate::Planner;
+use crate::chain::ReleaseReader;
 use crate::doubts::refusal;
 use crate::parents::Parents;
 use crate::secrets::Secrets;
+pub use installed::{Candidate, InstalledRelease, Releases};
 pub use live::{Live, applier_key, release_key};
 pub(crate) use neighbours::Neighbours;
 use reduce::Reducer;
@@ -195,9 +198,11 @@ fn versions<'a>(
 ) -> Versions<'a> {
     Versions {
         commits: planner.live.map(|live| live.commits).or(commits),
-        folder: planner.live.map(|_| &*planner.folder),
-        policy,
-        settings,
+        reader: ReleaseReader {
+            folder: planner.live.map(|_| &*planner.folder),
+            policy,
+            settings,
+        },
     }
 }
 

@@ -100,6 +100,7 @@ impl Work<'_> {
             values: &found.values,
             options: self.group.release.options,
             prints_values: false,
+            is_as_in_git: false,
         };
         Ok(post_renderer_input(&program.render(&chart, &request)?))
     }

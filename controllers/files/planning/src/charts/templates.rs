@@ -35,6 +35,7 @@ impl Work<'_> {
             values: &found.values,
             options: self.group.release.options,
             prints_values: false,
+            is_as_in_git: false,
         };
         let mut render = |tree: FileTree<'_>| {
             let loaded = program.load_from(name, &source, tree);

@@ -1,12 +1,13 @@
 //! Finds the versions of a release in the last commits. Renders only its parent.
 
-use helm::carrier::{Release, Settings, Stop, releases};
-use helm::{ChartSource, Failure};
-use manifests::{Folder, Mode, Policy};
+use helm::ChartSource;
+use helm::carrier::Release;
 use model::CommitId;
 use model::files::{FileTree, Files};
+use serde_json::Value;
 
 use super::select::Group;
+use crate::chain::ReleaseReader;
 use crate::conflicts::{Range, Step};
 use crate::parents::Parents;
 
@@ -51,66 +52,48 @@ pub(super) struct Version {
 #[derive(Clone, Copy)]
 pub(super) struct Versions<'a> {
     pub(super) commits: Option<&'a dyn Commits>,
-    /// The parsed folder, if the commits use its content ids. Those of a working copy do not.
-    pub(super) folder: Option<&'a Folder>,
-    pub(super) policy: &'a Policy,
-    pub(super) settings: &'a Settings,
+    pub(super) reader: ReleaseReader<'a>,
 }
 
 impl Versions<'_> {
-    pub(super) fn new_folder(&self) -> Folder {
-        self.folder
-            .cloned()
-            .unwrap_or_else(|| Folder::new(self.policy.folder.clone()))
-    }
-
-    /// # Errors
-    /// Fails only for a transient reason.
-    pub(super) fn release_in(
-        &self,
-        like: &Release,
-        (folder, tree): (&mut Folder, FileTree<'_>),
-        parents: Option<&mut Parents<'_>>,
-    ) -> Result<Option<Release>, Failure> {
-        let settings = match self
-            .settings
-            .at(like.owner.as_ref(), tree, parents.map(|it| it as _))
-        {
-            Ok(settings) => settings,
-            Err(Stop::Refused(failure)) => return Err(failure),
-            Err(Stop::Read(_)) => return Ok(None),
-        };
-        let read = manifests::plan(folder, tree, &[], self.policy, Mode::Inspect, None);
-        let all = read
-            .and_then(|_| releases(folder, tree, &settings))
-            .unwrap_or_default();
-        // Without its parent, a generated Application is the live one, which is no version of Git.
-        let is_it = |it: &Release| {
-            (&it.name, &it.owner, it.is_generated())
-                == (&like.name, &like.owner, like.is_generated())
-        };
-        Ok(all.into_iter().find(is_it))
-    }
-
     /// Returns the earlier versions of a group's release, newest first.
     pub(super) fn of<'g>(
         &self,
         group: &'g Group,
         parents: Option<&mut Parents<'_>>,
     ) -> &'g [Version] {
-        group.versions.get_or_init(|| {
-            self.commits
-                .map(|commits| self.search(commits, &group.release, parents))
-                .unwrap_or_default()
-        })
+        let search = || self.search(&group.release, parents, |_| false);
+        group.versions.get_or_init(search)
+    }
+
+    /// Returns whether an earlier version has exactly these values. Reads no commit before that one.
+    pub(super) fn have_had(
+        &self,
+        group: &Group,
+        parents: &mut Parents<'_>,
+        values: &Value,
+    ) -> bool {
+        let has_them = |version: &Version| version.release.values_in_git() == *values;
+        if let Some(all) = group.versions.get() {
+            return all.iter().any(has_them);
+        }
+        let found = self.search(&group.release, Some(parents), has_them);
+        let is_found = found.last().is_some_and(has_them);
+        if !is_found {
+            group.versions.get_or_init(|| found);
+        }
+        is_found
     }
 
     fn search(
         &self,
-        commits: &dyn Commits,
         tip: &Release,
         mut parents: Option<&mut Parents<'_>>,
+        is_last: impl Fn(&Version) -> bool,
     ) -> Vec<Version> {
+        let Some(commits) = self.commits else {
+            return Vec::new();
+        };
         let has_parent_chart = tip
             .routed()
             .is_some_and(|it| it.route.parent.chart().is_some());
@@ -119,7 +102,7 @@ impl Versions<'_> {
         } else {
             MAX_COMMITS
         };
-        let (mut folder, mut found) = (self.new_folder(), Vec::<Version>::new());
+        let (mut folder, mut found) = (self.reader.new_folder(), Vec::<Version>::new());
         let mut child: Option<(CommitId, Files)> = None;
 
         for commit in
@@ -144,7 +127,8 @@ impl Versions<'_> {
                 let is_in_chart =
                     |path| matches!(&newer.chart, ChartSource::Git(chart) if chart.contains(path));
                 if let Ok(Some(release)) =
-                    self.release_in(tip, (&mut folder, tree), parents.as_deref_mut())
+                    self.reader
+                        .release_in(tip, (&mut folder, tree), parents.as_deref_mut())
                     && release.is_readable()
                     && (!release.has_inputs_of(newer)
                         || changes.iter().any(|change| is_in_chart(&change.path)))
@@ -161,6 +145,9 @@ impl Versions<'_> {
                     });
                 }
             });
+            if found.last().is_some_and(&is_last) {
+                break;
+            }
         }
         found
     }

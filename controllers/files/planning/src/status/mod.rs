@@ -1,13 +1,13 @@
 //! Compares live objects with what a folder deploys. The status of a folder that people own is the result.
 //!
-//! A comparison writes nothing and searches no history. [`Comparison::with_tip`] finds the differences. The caller then
-//! shows it the few other commits that it asks for, and takes the findings. `docs/reference/outcomes.md` has the table
+//! A comparison writes nothing. [`Comparison::with_tip`] finds the differences. The caller then lends it Helm, shows it
+//! the few other commits that it asks for, and takes the findings. `docs/reference/outcomes.md` has the table
 //! that [`verdict`] follows.
 
-mod charts;
+mod chains;
 mod notes;
+mod releases;
 mod reports;
-mod settings;
 mod sides;
 #[cfg(test)]
 mod tests;
@@ -26,9 +26,9 @@ use model::{
 };
 use serde::{Deserialize, Serialize};
 
-pub use self::charts::{has_unreleased_edit, is_edited_output};
-use self::sides::Sides;
 pub(crate) use self::sides::is_comparable;
+use self::sides::{Chart, Sides};
+use crate::{Helm, Live};
 
 /// How many fields a note or a report names. One that names so many may stand for more.
 pub const NAMED_FIELDS: usize = 10;
@@ -54,8 +54,8 @@ pub struct Subject {
     pub had_document: Option<bool>,
     /// Whether the object was written after the last commit of others that changed it.
     pub is_newer_than_git: bool,
-    /// Whether a commit that may have changed its values was not applied at the last comparison, or has come since.
-    pub was_waiting: bool,
+    /// The fields of its recorded edits that Git has taken. A removal leaves no field manager that would show one.
+    pub written: Vec<FieldName>,
 }
 
 /// What the last edit of a workload's replica count has done, as far as it matters beside an autoscaler.
@@ -113,7 +113,9 @@ pub struct Finding {
     /// Whether its applier's inventory has it, and the folder has no document for it.
     #[serde(default)]
     pub is_undocumented: bool,
-    /// Whether only a plan can tell if its notes still hold, as for the output of a chart that has changed.
+    /// Whether its result may depend on a chart, and so on any commit.
+    pub is_output: bool,
+    /// Whether only a plan can tell if its notes still hold, as for a changed object of which no render is known.
     pub needs_plan: bool,
 }
 
@@ -127,12 +129,12 @@ pub enum Unknown {
     NotApplied,
     /// Git has removed it or a field since then, and an apply may leave that.
     NotRemoved,
-    /// It may be the output of a chart whose values Git has changed since then.
-    ValuesChanged,
     /// It differs, and tells its applier to skip it.
     Skipped,
     /// It lacks a field, and the commit that its applier has applied is not known.
     ApplierUnknown,
+    /// Its chart cannot be rendered at the moment.
+    NotRendered,
 }
 
 /// The folder with all of our commits, pushed or not.
@@ -171,9 +173,27 @@ impl<'a> Comparison<'a> {
             objects.push(Sides::of(subject, applied, &mut folder, tip.commit)?);
         }
         drop(folder);
-        settings::leave_out_pending(&mut objects, tip.tree, policy)?;
+        chains::compare_builds(&mut objects, tip.tree, policy)?;
         trial::confirm(&mut objects, &mut tip, policy)?;
         Ok(Some(Self { objects, policy }))
+    }
+
+    /// Returns whether some objects need [`read_charts`](Self::read_charts).
+    pub fn needs_helm(&self) -> bool {
+        self.objects.iter().any(Sides::is_output)
+    }
+
+    /// Compares the output of charts with their releases at the tip. A second call replaces the results of the first.
+    ///
+    /// # Errors
+    /// Fails if file content cannot be read.
+    pub fn read_charts(
+        &mut self,
+        tip: Tip<'_>,
+        helm: &mut Helm<'_>,
+        live: &Live<'_>,
+    ) -> Result<(), ReadError> {
+        chains::compare_charts(&mut self.objects, tip, self.policy, (helm, live))
     }
 
     /// Returns whether anything differs from the tip.
@@ -209,8 +229,12 @@ impl<'a> Comparison<'a> {
         objects.try_for_each(|object| object.read_commit(commit, folder))
     }
 
+    /// Returns the findings. An object that has none is to be compared again.
     pub fn finish(self) -> Vec<Finding> {
-        let objects = self.objects.iter();
+        let objects = self
+            .objects
+            .iter()
+            .filter(|it| it.chart != Some(Chart::Postponed));
         objects
             .map(|sides| verdict::finding(sides, self.policy))
             .collect()

@@ -6,11 +6,12 @@
 
 use std::cmp::Ordering;
 
-use model::fields::Ownership;
+use model::fields::{Ownership, diff};
 use model::{DesiredObject, FieldName, FieldPath, RefusalCode};
 
 use super::sides::{Case, Fields, Sides};
 use super::{CountEdit, NAMED_FIELDS, Note, NoteResult};
+use crate::charts::emptied;
 use crate::compare::evidence::Evidence;
 
 /// Weighs the notes of one object, and collects the fields that they explain.
@@ -135,7 +136,7 @@ impl<'a> Notes<'a> {
         (!open.is_empty()).then(|| super::reports::names(open, name))
     }
 
-    /// Keeps a note about a whole object that has no document to compare with, such as the output of a chart. If the
+    /// Keeps a note about a whole object that has neither a document nor a render to compare with. If the
     /// object has changed since, only a plan can tell whether the note still applies.
     fn weigh_undocumented(&mut self, live: &DesiredObject) -> NoteResult {
         self.needs_plan |= live.applier().is_some() && self.sides.subject.is_changed_since_note;
@@ -150,10 +151,18 @@ impl<'a> Notes<'a> {
         owners: &Ownership,
     ) -> bool {
         self.sides.subject.is_applied_since_note
-            && !super::charts::unapplied_values(live, owners)
+            && !unapplied_values(live, owners)
                 .iter()
                 .any(|field| name.overlaps(field))
     }
+}
+
+/// Returns the single values that only others than the applier own.
+fn unapplied_values(object: &DesiredObject, owners: &Ownership) -> Vec<FieldPath> {
+    let value = object.value().into();
+    let mut fields = diff(&emptied(&value), &value, &[owners]).fields;
+    fields.retain(|field| owners.other_owner(field).is_some());
+    fields
 }
 
 /// Returns whether Git still has what a deletion was meant to remove.

@@ -9,6 +9,7 @@ use model::observation::Inventory;
 use model::{ApplierOwner, CommitId, DesiredObject, FieldPath, ReadError};
 use serde_json::Value;
 
+use super::chains::needs_chart;
 use super::{Applied, AppliedBy, Subject};
 use crate::autoscalers::{compare_with_minimum, has_count, replicas};
 use crate::compare::evidence::{Differences, Evidence, expires};
@@ -17,9 +18,23 @@ pub(super) struct Sides<'a> {
     pub(super) subject: &'a Subject,
     pub(super) case: Case,
     pub(super) applier: Option<&'a AppliedBy>,
-    /// The commit of its own applier.
+    /// The commit of its own applier, or what its release has deployed last.
     pub(super) applied: Earlier<'a>,
     pub(super) base: Earlier<'a>,
+    /// Set if it has no document, and is compared with what a chart renders.
+    pub(super) chart: Option<Chart>,
+}
+
+/// What matters about the render of an object's chart, beyond its fields.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum Chart {
+    /// It is left to the next comparison.
+    Postponed,
+    /// It has failed for a transient reason.
+    Waits,
+    /// Even the keys of its output may be secret.
+    HasHiddenValues,
+    Other,
 }
 
 /// Which sides have the object.
@@ -36,7 +51,7 @@ pub(super) enum Case {
     Settled,
     /// Only its notes say anything: it has several documents, or it is another applier's.
     Uncomparable,
-    /// Its build cannot be read, so what was found before stands.
+    /// Its build or its chart cannot be read, so what was found before stands.
     Unreadable,
 }
 
@@ -74,6 +89,18 @@ impl<'a> Earlier<'a> {
         Self {
             commit,
             document: commit.map(|_| Document::Unknown),
+            is_superseded: false,
+        }
+    }
+
+    /// Takes the manifest that a release has deployed, or null.
+    pub(super) fn of_release(manifest: Value) -> Self {
+        Self {
+            commit: None,
+            document: Some(match manifest {
+                Value::Null => Document::Absent,
+                manifest => Document::Present(manifest),
+            }),
             is_superseded: false,
         }
     }
@@ -123,13 +150,20 @@ impl<'a> Sides<'a> {
         };
 
         let commit = applier.and_then(|applier| applier.commit.as_ref());
+        let is_output =
+            matches!(case, Case::OnlyLive) && needs_chart(subject, &folder.policy().capture);
         Ok(Self {
+            chart: is_output.then_some(Chart::Other),
             subject,
             case,
             applier,
             applied: Earlier::at(commit.or(applied.base.as_ref()), tip),
             base: Earlier::at(applied.base.as_ref(), tip),
         })
+    }
+
+    pub(super) fn is_output(&self) -> bool {
+        self.chart.is_some()
     }
 
     /// Returns whether the tip alone does not show that the object is in sync.
@@ -146,6 +180,7 @@ impl<'a> Sides<'a> {
     /// The base commit only shows what Git has removed.
     fn has_surplus(&self) -> bool {
         match &self.case {
+            Case::Both(_) if self.is_output() => false,
             Case::Both(fields) => fields.differing.iter().any(|(field, evidence)| {
                 matches!(evidence, Evidence::Doubt(_)) && field.get(&fields.document).is_none()
             }),
@@ -238,7 +273,7 @@ impl Case {
 }
 
 impl Fields {
-    fn of(
+    pub(super) fn of(
         folder: &RenderedFolder<'_>,
         rendered: &Value,
         object: &DesiredObject,

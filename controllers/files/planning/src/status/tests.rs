@@ -90,7 +90,7 @@ fn subject(
         leftovers: Vec::new(),
         had_document: Some(true),
         is_newer_than_git: false,
-        was_waiting: false,
+        written: Vec::new(),
     }
 }
 

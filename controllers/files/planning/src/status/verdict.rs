@@ -7,15 +7,15 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use manifests::plan::Document;
+use manifests::text_check::mask_unchecked;
 use manifests::{Policy, PruneMode};
 use model::capture::Origin;
 use model::fields::Ownership;
 use model::{ApplierOwner, Author, DesiredObject, FieldPath, Leftover, RefusalCode, Selector};
 
-use super::charts::Output;
 use super::notes::Notes;
 use super::reports::{self, Cause};
-use super::sides::{Case, Fields, Sides};
+use super::sides::{Case, Chart, Fields, Sides};
 use super::{AppliedBy, CountEdit, Finding, Unknown};
 use crate::compare::evidence::{Evidence, MISSING, is_skipped_by_flux};
 use crate::doubts::Reason;
@@ -30,7 +30,13 @@ enum Row {
 pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
     let (subject, live) = (sides.subject, sides.subject.live.as_deref());
     let name = |field: &FieldPath| match (&sides.case, live) {
-        (Case::Both(fields), Some(live)) => reports::name(field, &fields.document, live, policy),
+        (Case::Both(fields), Some(live)) => {
+            let mut name = reports::name(field, &fields.document, live, policy);
+            if sides.chart == Some(Chart::HasHiddenValues) {
+                name.mask(mask_unchecked);
+            }
+            name
+        }
         _ => model::FieldName::WHOLE,
     };
 
@@ -55,7 +61,7 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
     // The next comparison gets this as `had_document`. It stays true for an object whose document Git has removed, so
     // that the object is still known as a leftover after the base commit has moved on.
     let has_document = match sides.case {
-        Case::Both(_) => true,
+        Case::Both(_) => !sides.is_output(),
         Case::OnlyLive => rows.iter().any(|(_, row)| !matches!(row, Row::InSync)),
         _ => subject.had_document == Some(true),
     };
@@ -68,13 +74,8 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
         }
     }
 
-    let output = match (&sides.case, live) {
-        (Case::OnlyLive, Some(live)) if !has_document => {
-            Output::of(sides, live, has_note, &policy.capture)
-        }
-        _ => Output::default(),
-    };
-    unknown.extend(output.is_waiting.then_some(Unknown::ValuesChanged));
+    let waits_for_chart = sides.chart == Some(Chart::Waits);
+    unknown.extend(waits_for_chart.then_some(Unknown::NotRendered));
 
     // That Git has removed the object explains more than a doubt about it.
     if matches!(sides.case, Case::OnlyLive) && differing.contains_key(&Cause::Leftover) {
@@ -104,8 +105,10 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
         unknown: unknown.into_iter().min(),
         keeps_reports: matches!(sides.case, Case::Unreadable) && live.is_some(),
         has_document,
-        is_undocumented: matches!(sides.case, Case::OnlyLive) && is_in_inventory(sides),
-        needs_plan: notes.needs_plan || output.needs_plan,
+        is_undocumented: (sides.is_output() || matches!(sides.case, Case::OnlyLive))
+            && is_in_inventory(sides),
+        is_output: sides.is_output(),
+        needs_plan: notes.needs_plan,
     }
 }
 

@@ -67,7 +67,7 @@ pub(super) struct Moves {
     overruled: Vec<Step>,
 }
 
-static NO_MOVES: Moves = Moves {
+pub(super) static NO_MOVES: Moves = Moves {
     since: Vec::new(),
     overruled: Vec::new(),
 };

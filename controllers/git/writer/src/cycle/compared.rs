@@ -51,12 +51,13 @@ fn written_without_reason(
     let (DraftKind::Resync(snapshot), Some(base)) = (&draft.kind, base) else {
         return BTreeSet::new();
     };
-    // The output of a chart is planned as it is listed, with the fields of its conflicts.
+    // The output of a chart is planned as it is listed, with the fields of its conflicts and leftovers.
     let has_conflict = |id: &ResourceId| {
-        let mut conflicts = base.conflicts.iter();
+        let conflicts = base.conflicts.iter().map(|(of, _)| of);
+        let mut reported = conflicts.chain(base.leftovers.iter().map(|left| &left.object));
         draft.target.capture.helm.is_some()
             && !outcome.differences.changes.contains_key(id)
-            && conflicts.any(|(of, _)| of == id)
+            && reported.any(|of| of == id)
     };
     let is_unexplained =
         |one: &&ObjectDecision| match (&one.decision, outcome.differences.fields.get(&one.id)) {

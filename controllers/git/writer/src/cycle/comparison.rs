@@ -2,14 +2,16 @@
 
 use manifests::Policy;
 use manifests::plan::EncryptionContext;
-use model::{FileTree, TargetKey};
+use model::{FileTree, ReadError, TargetKey};
+use planning::Live;
 use planning::status::{Comparison, Finding, Tip};
 use rand::Rng as _;
 
+use super::charts::NO_MOVES;
 use super::cycle_error::{from_read, from_store};
 use super::order::Cycle;
 use super::projection::no_projection;
-use super::{ComparisonRequest, CycleError};
+use super::{Charts, ComparisonRequest, CycleError};
 
 impl Cycle<'_> {
     /// A comparison that fails has no findings, and is asked for again.
@@ -46,6 +48,9 @@ impl Cycle<'_> {
         let Some(mut comparison) = self.compare_with_tip(key, request, &policy)? else {
             return Ok(Vec::new());
         };
+        if comparison.needs_helm() {
+            self.compare_charts(key, &mut comparison, &policy)?;
+        }
         let parent = self.git.branch_cache.parent_tip_after(None);
         let mut history = self.history();
         let parent = parent.filter(|parent| Some(parent) != history.root());
@@ -60,7 +65,23 @@ impl Cycle<'_> {
         Ok(comparison.finish())
     }
 
-    /// The tip includes the commits that wait for their push.
+    fn compare_charts(
+        &mut self,
+        key: &TargetKey,
+        comparison: &mut Comparison<'_>,
+        policy: &Policy,
+    ) -> Result<(), CycleError> {
+        let Some(mut charts) = Charts::new(&*self.git.catalogs, key, policy, &self.git.inspection)
+        else {
+            return Ok(());
+        };
+        self.with_past(&NO_MOVES, |cycle, past| {
+            cycle.at_tip(key, policy, |tip| {
+                comparison.read_charts(tip, &mut charts.helm(), &Live::new(past))
+            })
+        })
+    }
+
     fn compare_with_tip<'a>(
         &mut self,
         key: &TargetKey,
@@ -78,6 +99,18 @@ impl Cycle<'_> {
         } else if !is_projected {
             return Ok(None);
         }
+        self.at_tip(key, policy, |tip| {
+            Comparison::with_tip(&request.subjects, &request.applied, tip, policy)
+        })
+    }
+
+    /// The tip includes the commits that wait for their push.
+    fn at_tip<T>(
+        &mut self,
+        key: &TargetKey,
+        policy: &Policy,
+        read: impl FnOnce(Tip<'_>) -> Result<T, ReadError>,
+    ) -> Result<T, CycleError> {
         let snapshot = self.attempt()?.snapshot(&policy.folder);
         let files = snapshot.map_err(|error| from_store(&error))?.files;
 
@@ -98,7 +131,6 @@ impl Cycle<'_> {
                 now: self.request.started_at,
             }),
         };
-        Comparison::with_tip(&request.subjects, &request.applied, tip, policy)
-            .map_err(|error| from_read(&error))
+        read(tip).map_err(|error| from_read(&error))
     }
 }

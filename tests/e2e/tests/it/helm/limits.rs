@@ -14,6 +14,7 @@ const TEMPLATE: &str = r#"{{ if eq .Values.data.color "endless" }}
 {{- $many := until 100000 }}{{ range $many }}{{ range $many }}{{ end }}{{ end }}
 {{- else if eq .Values.data.color "hungry" }}
 {{- $kept := list }}{{ range until 1000 }}{{ $kept = append $kept (repeat 1000000 "x") }}{{ end }}
+{{- else if .Values.isBroken }}{{ fail "a host is required" }}
 {{- end }}
 "#;
 const VALUES: &str = "data:\n  color: yellow\n";
@@ -78,6 +79,14 @@ pub(crate) fn check(installation: &Installation) -> Result<()> {
         clone.pull()?;
         ensure!(clone.read(&releases::values_file(name))? == VALUES);
     }
+    // Helm's own error is shown, because only Git has given the values of that render.
+    paint("broken")?;
+    wait_refusal(
+        admin,
+        "broken",
+        &["helm-render-failed", "a host is required"],
+    )?;
+
     paint("modest")?;
     wait_file(&releases::values_file("modest"), "modest")?;
     wait_refusal(admin, "endless", &["helm-time-limit", "seconds"])?;
@@ -100,11 +109,13 @@ fn install(
 ) -> Result<()> {
     releases::write_charts(clone)?;
     clone.write(&format!("{PANEL}/templates/costly.yaml"), TEMPLATE)?;
-    let names = ["unlisted", "endless", "hungry", "modest"];
+    let names = ["unlisted", "endless", "hungry", "broken", "modest"];
     for name in names {
         clone.write(&releases::values_file(name), VALUES)?;
         helm(&releases::upgrade(clone, name, PANEL))?;
     }
+    let broken = format!("{VALUES}isBroken: true\n");
+    clone.write(&releases::values_file("broken"), &broken)?;
     clone.commit("Add the releases")?;
     clone.pull_and_push()?;
     let mut entries = names.map(|name| releases::entry(name, PANEL));

@@ -37,7 +37,9 @@ impl Group {
     ) -> Result<(), ReadError> {
         for object in &self.objects.clone() {
             let decision = match self.purpose {
-                Purpose::RemoveItems => self.retain(object, tree, versions.policy, outcome)?,
+                Purpose::RemoveItems => {
+                    self.retain(object, tree, versions.reader.policy, outcome)?
+                }
                 Purpose::WriteItems => self.leave_to_git(object, versions, parents),
                 Purpose::Fields | Purpose::FieldsAndItems => None,
             };
@@ -93,7 +95,7 @@ impl Group {
         if object.is_watched() || object.changed_fields().is_some() {
             return None;
         }
-        let (id, policy) = (object.id(), versions.policy);
+        let (id, policy) = (object.id(), versions.reader.policy);
         let mut had_item = || {
             let mut earlier = versions.of(self, Some(parents)).iter();
             earlier.any(|it| item_in(&it.release, id, policy).is_some())

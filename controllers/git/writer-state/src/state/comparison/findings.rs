@@ -37,8 +37,9 @@ impl BranchState {
                 continue;
             }
 
-            let mut news = Vec::new();
-            for mut finding in compared.remove(key).unwrap_or_default() {
+            let (mut news, findings) = (Vec::new(), compared.remove(key).unwrap_or_default());
+            let has_run = !findings.is_empty();
+            for mut finding in findings {
                 let id = finding.id.clone();
                 let has_news = self.changes.has_news_of(key, &id);
                 if !has_news {
@@ -68,7 +69,7 @@ impl BranchState {
 
             let comparisons = &mut target.comparisons;
             let has_backlog = comparisons.queued.len() >= super::BATCH;
-            comparisons.not_before = match (asked.is_empty(), has_backlog) {
+            comparisons.not_before = match (has_run, has_backlog) {
                 (false, _) => now.monotonic + RETRY,
                 (true, false) => now.monotonic + PAUSE,
                 (true, true) => now.monotonic,
@@ -124,6 +125,11 @@ impl TargetState {
             .and_then(|object| object.applier());
         let applier = applier.filter(|applier| applier.kind().is_some() && finding.is_undocumented);
         comparisons.undocumented.set(id, applier);
+        let is_waiting = finding.unknown.is_some();
+        match finding.is_output {
+            true => comparisons.outputs.note(now.monotonic, id, is_waiting),
+            false => comparisons.outputs.forget(id),
+        }
         match finding.unknown {
             Some(why) => comparisons.unknown.insert(id.clone(), why),
             None => comparisons.unknown.remove(id),
@@ -135,6 +141,7 @@ impl TargetState {
     pub(super) fn leave_uncompared(&mut self, id: &ResourceId) {
         self.comparisons.blocking_base.remove(id);
         self.comparisons.unknown.remove(id);
+        self.comparisons.outputs.forget(id);
         self.comparisons.undocumented.set(id, None);
         self.record
             .resolve(id, |entry| entry.kind == UnwrittenKind::Difference);

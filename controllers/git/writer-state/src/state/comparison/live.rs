@@ -7,7 +7,7 @@ use model::{
     ApplierOwner, Collection, Delivery, DesiredObject, ObjectState, RefusalCode, ResourceId,
     Snapshot,
 };
-use planning::status::{Note, Subject, Unknown, has_unreleased_edit, is_edited_output};
+use planning::status::{Note, Subject};
 use status_store::{CollectionProgress, UnwrittenKind};
 
 use crate::message::TargetConfig;
@@ -105,11 +105,6 @@ impl Live {
     fn is_changed_since_note(&self) -> bool {
         (self.noted_whole.as_ref()).is_some_and(|noted| noted.digest() != self.object.digest())
     }
-
-    /// Returns whether it has no document, and its applier has written it since.
-    fn is_output_before(&self, later: &DesiredObject) -> bool {
-        self.had_document == Some(false) && self.object.applied_at() != later.applied_at()
-    }
 }
 
 impl Listed {
@@ -145,20 +140,10 @@ impl BranchState {
         let digests = [before.as_ref().map(|it| &it.object), state.object.as_ref()]
             .map(|it| it.map(|object| object.digest()));
         let has_only_new_owners = digests[0].is_some() && digests[0] == digests[1];
-        let mut is_upgraded = false;
         if let Some(object) = &state.object {
-            is_upgraded = before
-                .as_ref()
-                .is_some_and(|before| before.is_output_before(object));
             listed.set(object, before);
         }
 
-        // An upgrade leaves the fields that an editor owns, also those that Git has removed.
-        let is_left =
-            |object: &Arc<DesiredObject>| has_unreleased_edit(object, &target.config.capture);
-        if is_upgraded && state.object.as_ref().is_some_and(is_left) {
-            target.request_snapshot_of(&state.id);
-        }
         // Flux takes over kubectl's fields before it reverts them. In between, a substituted value would seem to agree.
         if has_only_new_owners && !target.notes_of(&state.id).is_empty() {
             target.compare_after_apply(self.step_time.monotonic, [state.id]);
@@ -244,21 +229,10 @@ impl TargetState {
             }
         }
 
-        // Any file may have the values of a chart.
-        let all = comparisons
-            .live
-            .0
-            .values()
-            .flat_map(|listed| &listed.objects);
-        let edited = all.filter(|(_, live)| {
-            live.had_document == Some(false) && is_edited_output(&live.object, &self.config.capture)
-        });
-        for (id, _) in edited {
-            comparisons
-                .unknown
-                .insert(id.clone(), Unknown::ValuesChanged);
-            comparisons.queued.insert(id.clone());
-        }
+        // Any file may have the values of a chart. Its output is not compared with the base, which need not wait.
+        comparisons
+            .queued
+            .extend(comparisons.outputs.ids().cloned());
     }
 
     /// Compares whatever is not known to agree, as after a move of the base of a pull request.
@@ -352,7 +326,7 @@ impl TargetState {
             leftovers: Vec::new(),
             had_document: live.and_then(|live| live.had_document),
             is_newer_than_git: live.is_some_and(|live| live.is_newer_than_git),
-            was_waiting: self.comparisons.unknown.get(id) == Some(&Unknown::ValuesChanged),
+            written: Vec::new(),
         })
     }
 }

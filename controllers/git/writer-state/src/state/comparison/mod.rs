@@ -7,12 +7,14 @@
 mod counts;
 mod findings;
 mod live;
+mod outputs;
 mod undocumented;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Millis, ResourceId, TargetKey};
+use model::{FieldName, Millis, ResourceId, TargetKey};
 use planning::status::{Note, Subject, Unknown};
+use status_store::ledger::Ledger;
 use status_store::{FolderState, Uncompared, UncomparedCause};
 
 use self::live::LiveObjects;
@@ -33,6 +35,7 @@ const WATCH_DELAY: Millis = 2_000;
 pub(crate) struct Comparisons {
     live: LiveObjects,
     pub(crate) undocumented: undocumented::Undocumented,
+    outputs: outputs::Outputs,
     /// The objects to compare next.
     queued: BTreeSet<ResourceId>,
     /// The objects that were never compared, or not since Git or their applier has moved. Unlike those that are only
@@ -92,9 +95,8 @@ impl Comparisons {
         };
         Some(Uncompared {
             cause: match why {
-                Unknown::NotApplied | Unknown::NotRemoved | Unknown::ValuesChanged => {
-                    UncomparedCause::NotApplied
-                }
+                Unknown::NotApplied | Unknown::NotRemoved => UncomparedCause::NotApplied,
+                Unknown::NotRendered => UncomparedCause::NotRendered,
                 Unknown::Skipped => UncomparedCause::Skipped,
                 Unknown::ApplierUnknown => UncomparedCause::ApplierUnknown,
             },
@@ -185,6 +187,7 @@ impl TargetState {
         if let Some((_, objects)) = comparisons.applied.take_if(|(at, _)| *at <= now) {
             comparisons.outdate(objects);
         }
+        comparisons.queued.extend(comparisons.outputs.take_due(now));
     }
 
     /// Takes the objects that are due. One that cannot be compared yet is dropped, not kept: what it waits for (its
@@ -224,8 +227,13 @@ impl BranchState {
     }
 
     pub(super) fn next_apply_check_at(&self) -> Option<Millis> {
-        let applied = |(_, target): (_, &TargetState)| Some(target.comparisons.applied.as_ref()?.0);
-        self.targets.all().filter_map(applied).min()
+        let deadlines = |(_, target): (_, &TargetState)| {
+            let applied = target.comparisons.applied.as_ref().map(|(at, _)| *at);
+            applied
+                .into_iter()
+                .chain(target.comparisons.outputs.next_deadline())
+        };
+        self.targets.all().flat_map(deadlines).min()
     }
 
     /// Returns what the cycle that begins compares.
@@ -249,6 +257,9 @@ impl BranchState {
             let mut subjects = target.take_subjects(|id| self.changes.is_unplanned(key, id));
             for subject in &mut subjects {
                 subject.count_edit = counts::last_edit(&self.ledger, (key, &subject.id));
+                if target.config.capture.helm.is_some() {
+                    subject.written = written_fields(&self.ledger, key, &subject.id);
+                }
                 subject.leftovers = self.applies.leftovers_of(key, &subject.id);
             }
             if !subjects.is_empty() {
@@ -267,4 +278,12 @@ impl BranchState {
             }
         }
     }
+}
+
+fn written_fields(ledger: &Ledger, target: &TargetKey, id: &ResourceId) -> Vec<FieldName> {
+    let edited = ledger.of_object(target, id).flat_map(|entry| &entry.fields);
+    let written = edited.filter(|field| !field.git.is_refused() && !field.name.is_empty());
+    let mut names = Vec::from_iter(written.map(|field| field.name.clone()));
+    names.dedup();
+    names
 }

@@ -3,6 +3,7 @@
 //! A [`run`] performs [`step`]s, and its [`recorder`] keeps what the oracle needs. [`table`] scripts the steps for each
 //! row of the rule, and [`random`] gets them from [`draw`]. [`shrink`] reduces a seed that fails, and [`stored`] keeps it.
 
+mod chart_output;
 mod draw;
 mod notes;
 mod parallel;

@@ -67,7 +67,6 @@ fn each_known_fault_is_listed_and_occurs_in_its_history() {
         let (seed, draw): (u64, fn(u64) -> Draw) = match fault {
             KnownFault::PipelineUndoesDeletion => (44, with_conflicts),
             KnownFault::UpgradeRefusesEdit => (91, with_conflicts),
-            KnownFault::ChartIsComparedOnlyOnceApplied => (116, with_conflicts),
         };
         let occurred = play(seed, draw(seed)).known_faults;
         assert!(

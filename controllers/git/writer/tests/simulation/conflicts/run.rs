@@ -201,7 +201,6 @@ impl Run {
         let record = &self.recorder.record;
         let failures = oracle::compared(record, &rest).into_iter();
         let failures = failures.chain(oracle::counted(record, &rest));
-        self.recorder.record.rests.push(rest);
         failures.map(|what| format!("{what}, {when}")).collect()
     }
 
