@@ -317,8 +317,43 @@ impl Release {
         release: &ReleaseName,
     ) -> Result<String, Failure> {
         let chart = self.load(program, tree, release, false)?;
+        self.render_loaded(program, &chart, release)
+    }
+
+    /// Like [`render_chart`](Self::render_chart), with a chart in Git as these files have it. Flux's artifact may be of
+    /// another commit, so it only stands in for a chart that cannot be had otherwise.
+    ///
+    /// # Errors
+    /// Fails if the chart cannot be had or rendered.
+    pub fn render_committed_chart(
+        &self,
+        program: &mut dyn Program,
+        tree: FileTree<'_>,
+        release: &ReleaseName,
+    ) -> Result<String, Failure> {
+        let source = match &self.chart {
+            ChartSource::Git(_) if self.waits_for_chart_version => None,
+            ChartSource::Git(path) if self.replaces_defaults => {
+                Some(ChartSource::GitTemplates(path.clone()))
+            }
+            ChartSource::Git(_) => Some(self.chart.clone()),
+            _ => None,
+        };
+        program.select(self, release);
+        match source.and_then(|it| program.load_from(release, &it, tree).ok()) {
+            Some(chart) => self.render_loaded(program, &chart, release),
+            None => self.render_chart(program, tree, release),
+        }
+    }
+
+    fn render_loaded(
+        &self,
+        program: &mut dyn Program,
+        chart: &Chart,
+        release: &ReleaseName,
+    ) -> Result<String, Failure> {
         program.render(
-            &chart,
+            chart,
             &RenderRequest {
                 release,
                 values: &self.values(false),

@@ -44,7 +44,11 @@ impl ChartStages<'_> {
             return Err(failure.into());
         }
 
-        let output = release.render_chart(program, tree, self.name)?;
+        let output = match self.live {
+            Some(_) => release.render_committed_chart(program, tree, self.name)?,
+            // A command takes the chart from the working copy, or the one that its user names.
+            None => release.render_chart(program, tree, self.name)?,
+        };
         let (objects, is_exact) = match post_rendered(&output, &release)? {
             Some(objects) => (objects, !(release.is_inflated() && release.is_rewritten())),
             // Ours still apply beside one of a person that adds or removes an object.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use helm::carrier::{Deployed, Release, Settings, Stop, releases};
 use helm::search::{Manifest, Purpose, manifests};
-use helm::{Failure, Program, ReleaseName};
+use helm::{Failure, Program, RecentRevisions, ReleaseName};
 use manifests::{Folder, Policy};
 use model::{ApplierOwner, DesiredObject, FileTree};
 use serde_json::Value;
@@ -151,6 +151,34 @@ impl InstalledRelease<'_> {
 
     pub(crate) fn has_hidden_values(&self) -> bool {
         !self.group.release.hidden.is_null()
+    }
+
+    /// Returns whether Helm installs it, and so records each revision that it deploys.
+    pub(crate) fn is_stored(&self) -> bool {
+        self.group.release.storage_namespace.is_some()
+    }
+
+    /// Returns whether Helm has begun a later revision than the deployed one.
+    pub(crate) fn is_being_upgraded(&self, program: &mut dyn Program) -> Result<bool, Failure> {
+        let Group {
+            release,
+            name,
+            installed,
+            ..
+        } = &self.group;
+        let (true, Some(Deployed::Known { current, .. })) = (self.is_stored(), &installed.deployed)
+        else {
+            return Ok(false);
+        };
+        let tree = self.releases.tree;
+        Ok(
+            match program.deployed_since(release, name, None, tree, &mut |_, _| {})? {
+                RecentRevisions::Manifests(all) => {
+                    all.first().is_some_and(|newest| newest != current)
+                }
+                RecentRevisions::Uninstalled => false,
+            },
+        )
     }
 
     /// Returns an object as it was deployed last, or null. Returns `None` if nothing records that.

@@ -98,7 +98,11 @@ pub(super) fn compare_charts(
     let outputs = objects.iter_mut().filter(|it| it.is_output());
     let mut outputs =
         Vec::from_iter(outputs.filter_map(|it| Some((it.subject.live.as_deref()?, it))));
-    let listed = Vec::from_iter(outputs.iter().map(|(object, _)| *object));
+    let listed = Vec::from_iter(
+        outputs
+            .iter()
+            .map(|(object, sides)| (*object, sides.applied_commit)),
+    );
     let found = releases::render(&listed, (tip.folder, tip.tree, policy), helm, live)?;
 
     let Some(folder) = RenderedFolder::read(tip.folder, tip.tree, policy)? else {
@@ -107,6 +111,7 @@ pub(super) fn compare_charts(
     for ((object, sides), output) in outputs.iter_mut().zip(found) {
         sides.chart = Some(match &output {
             Output::Waits => Chart::Waits,
+            Output::Upgrading => Chart::IsUpgraded,
             Output::Postponed => Chart::Postponed,
             Output::Rendered(it) if it.has_hidden_values => Chart::HasHiddenValues,
             Output::Rendered(_) | Output::Absent | Output::Unknown => Chart::Other,
@@ -185,10 +190,8 @@ fn keep_edited(
         let noted = subject.notes.iter().flat_map(|note| &note.fields);
         noted.chain(&subject.written).any(|it| it.may_name(field))
     };
-    // Where nothing records what was deployed, only the note of a snapshot shows that a field is missing.
-    let has_whole_note = subject.notes.iter().any(|note| note.fields.is_empty());
     fields.differing.retain(|(field, evidence)| {
-        let was_deployed = last_deployed.map_or(has_whole_note, |it| field.get(it).is_some());
+        let was_deployed = last_deployed.is_none_or(|it| field.get(it).is_some());
         has_editor(field) || is_named(field) || (*evidence == MISSING && was_deployed)
     });
 }

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use helm::carrier::Stop;
 use manifests::{Folder, Policy};
-use model::{DesiredObject, FileTree, ReadError};
+use model::{CommitId, DesiredObject, FileTree, ReadError};
 use serde_json::Value;
 
+use crate::chain::{Chain, Deployed};
 use crate::charts::{Candidate, Releases, release_key};
 use crate::{Helm, Live};
 
@@ -19,6 +20,8 @@ pub(super) enum Output {
     Unknown,
     /// Helm, the chart or the cluster may answer later.
     Waits,
+    /// Its release has hidden values, and nothing shows yet which of them a running upgrade keeps.
+    Upgrading,
     /// Other releases have used up the time of this comparison.
     Postponed,
     Rendered(Rendered),
@@ -28,23 +31,26 @@ pub(super) enum Output {
 #[derive(Clone)]
 pub(super) struct Rendered {
     pub(super) at_tip: Value,
-    /// Null if its release was deployed without it. `None` if nothing records that.
+    /// Null if its release was deployed without it. `None` if that is not known.
     pub(super) last_deployed: Option<Value>,
     pub(super) has_hidden_values: bool,
 }
+
+/// A live object, and the commit of its applier unless that is the tip.
+pub(super) type Edited<'a> = (&'a DesiredObject, Option<&'a CommitId>);
 
 /// The folder at the tip.
 type Site<'a> = (&'a Folder, FileTree<'a>, &'a Policy);
 
 /// Returns a result for each object.
 pub(super) fn render(
-    objects: &[&DesiredObject],
+    objects: &[Edited<'_>],
     site: Site<'_>,
     helm: &mut Helm<'_>,
     live: &Live<'_>,
 ) -> Result<Vec<Output>, ReadError> {
     let mut by_release = BTreeMap::<_, Vec<_>>::new();
-    for (at, object) in objects.iter().enumerate() {
+    for (at, (object, _)) in objects.iter().enumerate() {
         by_release.entry(release_key(object)).or_default().push(at);
     }
 
@@ -68,15 +74,15 @@ pub(super) fn render(
 
 /// Takes the objects of one release, or of one applier. An Application may have several charts.
 fn render_together(
-    objects: &[&DesiredObject],
+    objects: &[Edited<'_>],
     site: Site<'_>,
     helm: &mut Helm<'_>,
     live: &Live<'_>,
 ) -> Result<Vec<Output>, Stop> {
-    let appliers = BTreeSet::from_iter(objects.iter().filter_map(|it| it.applier().cloned()));
+    let appliers = BTreeSet::from_iter(objects.iter().filter_map(|(it, _)| it.applier().cloned()));
     let releases = Releases::read(site, &appliers, helm, live)?;
     let mut by_candidate = BTreeMap::<_, Vec<_>>::new();
-    for (at, object) in objects.iter().enumerate() {
+    for (at, (object, _)) in objects.iter().enumerate() {
         for candidate in releases.candidates(object) {
             by_candidate.entry(candidate).or_default().push(at);
         }
@@ -85,7 +91,7 @@ fn render_together(
     let mut found = vec![Output::Absent; objects.len()];
     for (candidate, positions) in by_candidate {
         let own = Vec::from_iter(positions.iter().map(|at| objects[*at]));
-        let outputs = match render_one(&releases, &candidate, &own, site.1, helm) {
+        let outputs = match render_one(&releases, &candidate, &own, site.1, (helm, live)) {
             Ok(outputs) => outputs,
             Err(stop) => vec![Output::after(stop)?; own.len()],
         };
@@ -99,24 +105,66 @@ fn render_together(
 fn render_one<'a>(
     releases: &'a Releases<'a>,
     candidate: &Candidate,
-    objects: &[&DesiredObject],
+    objects: &[Edited<'_>],
     tree: FileTree<'_>,
-    helm: &mut Helm<'_>,
+    (helm, live): (&mut Helm<'_>, &Live<'_>),
 ) -> Result<Vec<Output>, Stop> {
     let Some(release) = releases.installed(candidate, helm.program)? else {
         return Ok(vec![Output::Unknown; objects.len()]);
     };
-    let deployed = release.chain().render(tree, Some(helm.program))?;
-    let output = |object: &&DesiredObject| match deployed.find(object) {
-        _ if !deployed.is_exact() => Output::Unknown,
-        None => Output::Absent,
-        Some(at_tip) => Output::Rendered(Rendered {
+    if release.has_hidden_values() && release.is_being_upgraded(helm.program)? {
+        return Ok(vec![Output::Upgrading; objects.len()]);
+    }
+    let chain = release.chain();
+    let deployed = chain.render(tree, Some(helm.program))?;
+    if !deployed.is_exact() {
+        return Ok(vec![Output::Unknown; objects.len()]);
+    }
+
+    let (mut outputs, mut earlier) = (Vec::new(), BTreeMap::new());
+    for (object, applied) in objects {
+        let Some(at_tip) = deployed.find(object) else {
+            outputs.push(Output::Absent);
+            continue;
+        };
+        let last_deployed = match (release.last_deployed(object), applied) {
+            // Argo CD records no commit that needs no sync, such as that of an edit. After its revert, the history seems to have the tip.
+            (Some(recorded), _) if release.is_stored() || recorded != at_tip => {
+                Some(recorded.clone())
+            }
+            (_, None) => Some(at_tip.clone()),
+            (_, Some(commit)) => {
+                if !earlier.contains_key(commit) {
+                    earlier.insert(*commit, render_at(&chain, commit, helm, live)?);
+                }
+                let then = earlier[commit].as_ref();
+                then.map(|it| it.find(object).cloned().unwrap_or_default())
+            }
+        };
+        outputs.push(Output::Rendered(Rendered {
             at_tip: at_tip.clone(),
-            last_deployed: release.last_deployed(object).cloned(),
+            last_deployed,
             has_hidden_values: release.has_hidden_values(),
-        }),
-    };
-    Ok(objects.iter().map(output).collect())
+        }));
+    }
+    Ok(outputs)
+}
+
+/// Returns `None` if the commit cannot be read or rendered.
+fn render_at(
+    chain: &Chain<'_>,
+    commit: &CommitId,
+    helm: &mut Helm<'_>,
+    live: &Live<'_>,
+) -> Result<Option<Deployed>, Stop> {
+    let mut rendered = None;
+    live.commits.read(commit, &mut |tree| {
+        rendered = Some(chain.render(tree, Some(helm.program)));
+    });
+    match rendered.transpose() {
+        Err(Stop::Refused(failure)) if !failure.is_transient => Ok(None),
+        rendered => rendered,
+    }
 }
 
 impl Output {
@@ -133,7 +181,9 @@ impl Output {
     fn add(&mut self, other: Self) {
         match (&*self, other) {
             (Self::Rendered(_), Self::Rendered(_)) => *self = Self::Unknown,
-            (Self::Rendered(_), _) | (Self::Waits, Self::Unknown) | (_, Self::Absent) => {}
+            (Self::Rendered(_), _)
+            | (Self::Waits | Self::Upgrading, Self::Unknown)
+            | (_, Self::Absent) => {}
             (_, other) => *self = other,
         }
     }

@@ -18,7 +18,9 @@ pub(super) struct Sides<'a> {
     pub(super) subject: &'a Subject,
     pub(super) case: Case,
     pub(super) applier: Option<&'a AppliedBy>,
-    /// The commit of its own applier, or what its release has deployed last.
+    /// The commit of its own applier, unless that is the tip.
+    pub(super) applied_commit: Option<&'a CommitId>,
+    /// The object in that commit, or as its release has deployed it last.
     pub(super) applied: Earlier<'a>,
     pub(super) base: Earlier<'a>,
     /// Set if it has no document, and is compared with what a chart renders.
@@ -32,6 +34,8 @@ pub(super) enum Chart {
     Postponed,
     /// It has failed for a transient reason.
     Waits,
+    /// Helm is deploying its release.
+    IsUpgraded,
     /// Even the keys of its output may be secret.
     HasHiddenValues,
     Other,
@@ -150,6 +154,7 @@ impl<'a> Sides<'a> {
         };
 
         let commit = applier.and_then(|applier| applier.commit.as_ref());
+        let at_applier = Earlier::at(commit.or(applied.base.as_ref()), tip);
         let is_output =
             matches!(case, Case::OnlyLive) && needs_chart(subject, &folder.policy().capture);
         Ok(Self {
@@ -157,7 +162,8 @@ impl<'a> Sides<'a> {
             subject,
             case,
             applier,
-            applied: Earlier::at(commit.or(applied.base.as_ref()), tip),
+            applied_commit: at_applier.commit,
+            applied: at_applier,
             base: Earlier::at(applied.base.as_ref(), tip),
         })
     }

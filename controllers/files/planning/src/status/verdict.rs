@@ -74,8 +74,11 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
         }
     }
 
-    let waits_for_chart = sides.chart == Some(Chart::Waits);
-    unknown.extend(waits_for_chart.then_some(Unknown::NotRendered));
+    unknown.extend(match sides.chart {
+        Some(Chart::Waits) => Some(Unknown::NotRendered),
+        Some(Chart::IsUpgraded) => Some(Unknown::NotApplied),
+        _ => None,
+    });
 
     // That Git has removed the object explains more than a doubt about it.
     if matches!(sides.case, Case::OnlyLive) && differing.contains_key(&Cause::Leftover) {
