@@ -321,7 +321,7 @@ impl Release {
     }
 
     /// Like [`render_chart`](Self::render_chart), with a chart in Git as these files have it. Flux's artifact may be of
-    /// another commit, so it only stands in for a chart that cannot be had otherwise.
+    /// another commit, so it is only the fallback if those cannot be loaded.
     ///
     /// # Errors
     /// Fails if the chart cannot be had or rendered.
