@@ -32,7 +32,7 @@ pub struct Planner<'a> {
     pub guard: Option<&'a SecretGuard>,
     /// With it, edits of chart output become values. The policy must have `edits_helm_values`.
     pub helm: Option<Helm<'a>>,
-    /// What the operator adds to `helm`.
+    /// What the operator adds for charts, and for the settings of appliers.
     pub live: Option<&'a Live<'a>>,
     /// The commits of a working copy. With them, people own the folder even if it is not shared.
     pub history: Option<&'a dyn History>,
@@ -176,7 +176,7 @@ impl<'a> Planner<'a> {
             differences.of_fields.push(report);
             differences.of_fields.extend(displaced);
         }
-        outcome.differences.overwritten = overwritten;
+        outcome.differences.overwritten.extend(overwritten);
         // Changes without a cluster are replays, whose questions an earlier plan has asked.
         let is_offline = self.cluster.is_none() && self.input != Input::Changes;
         report_unknown_scaling(&inputs.intents, policy, &mut outcome, |namespace| {

@@ -117,18 +117,6 @@ impl Route {
         both.is_some_and(|((_, declared), live)| !declared.builds_like(&live.overrides))
     }
 
-    /// Whether a document spells out a variable that the live applier does not have with this value.
-    pub fn has_newer_variable(&self, document: &Value) -> bool {
-        let both = self.settings_in(document).zip(self.build.as_ref());
-        both.is_some_and(|((_, declared), live)| {
-            let mut spelled = declared
-                .variables
-                .iter()
-                .filter(|(_, it)| !it.contains("${"));
-            spelled.any(|(name, value)| live.overrides.variables.get(name) != Some(value))
-        })
-    }
-
     /// Returns the entries of a document's `patches`.
     pub fn patches_in(&self, document: &Value) -> Vec<Value> {
         self.settings_in(document)

@@ -30,6 +30,12 @@ impl Readers {
         reaches.map(|it| &it.build)
     }
 
+    /// Whether a build of a live applier reads a file, or would if it existed.
+    pub fn is_built_by(&self, applier: &ApplierOwner, file: &RepoPath) -> bool {
+        let mut reaches = self.live_readers(applier).filter_map(Reader::reach);
+        reaches.any(|it| it.reads_file(file))
+    }
+
     /// Whether a live applier's `patches` are applied to what it builds, and all of that is modelled.
     pub fn takes_patches(&self, applier: &ApplierOwner) -> bool {
         let is_flux = matches!(applier, ApplierOwner::Flux { .. });

@@ -1,7 +1,7 @@
 //! The commits of others since the base of each edit, with the files that they change.
 //!
-//! The rule for conflicts compares rendered objects. An applier's settings and the patch of a remote object render none
-//! in the folder, so their writers compare the values at the tip, and find the commit here by its file.
+//! The rule for conflicts compares rendered objects. Git lacks a remote object, so the writer of its patch
+//! compares the values at the tip, and finds the commit here by its file.
 
 use std::collections::{BTreeMap, BTreeSet};
 

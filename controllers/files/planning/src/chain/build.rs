@@ -36,13 +36,21 @@ impl BuildStages {
         tree: FileTree<'_>,
         helm: Option<&mut (dyn Program + '_)>,
     ) -> Result<Deployed, Stop> {
+        self.render_with(tree, self.in_git(tree, helm)?.as_ref())
+    }
+
+    /// Without `in_git`, the settings are those of the live applier.
+    pub(super) fn render_with(
+        &self,
+        tree: FileTree<'_>,
+        in_git: Option<&ApplierBuild>,
+    ) -> Result<Deployed, Stop> {
         let mut deployed = Deployed {
             objects: Vec::new(),
             namespace: None,
             is_exact: true,
         };
-        let in_git = self.in_git(tree, helm)?;
-        for build in in_git.as_ref().map_or(&self.live[..], std::slice::from_ref) {
+        for build in in_git.map_or(&self.live[..], std::slice::from_ref) {
             let reach = Reach::of(tree, build.clone(), &mut Cache::default())?;
             let output = reach.render_whole(tree, &mut self.cache.borrow_mut());
             let output = output.ok_or_else(|| {

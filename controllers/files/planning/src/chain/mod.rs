@@ -11,14 +11,15 @@ mod chart;
 mod tests;
 
 use deployed::Readers;
-use helm::Program;
 use helm::carrier::Stop;
 use helm::search::Manifest;
-use model::{ApplierOwner, DesiredObject, FileTree};
+use helm::{Failure, Program};
+use model::{ApplierOwner, CommitId, DesiredObject, FileTree};
 use serde_json::Value;
 
 use self::build::BuildStages;
 pub(crate) use self::chart::{ChartStages, ReleaseReader};
+use crate::Commits;
 
 /// The way from the files of a commit to the objects of one applier or release.
 pub struct Chain<'a>(Stages<'a>);
@@ -59,6 +60,31 @@ impl<'a> Chain<'a> {
         match &self.0 {
             Stages::Build(stages) => stages.render(tree, helm),
             Stages::Chart(stages) => stages.render(tree, helm),
+        }
+    }
+
+    /// Renders a commit. Returns `None` if that cannot be read or rendered, and fails only for a transient reason.
+    pub(crate) fn render_at(
+        &self,
+        commits: &dyn Commits,
+        commit: &CommitId,
+        mut helm: Option<&mut (dyn Program + '_)>,
+    ) -> Result<Option<Deployed>, Failure> {
+        let mut rendered = None;
+        commits.read(commit, &mut |tree| {
+            rendered = Some(self.render(tree, helm.as_deref_mut()));
+        });
+        match rendered.transpose() {
+            Err(Stop::Refused(failure)) if failure.is_transient => Err(failure),
+            rendered => Ok(rendered.ok().flatten()),
+        }
+    }
+
+    /// Renders a build with the settings of its live applier, whatever these files give it.
+    pub(crate) fn render_with_live_settings(&self, tree: FileTree<'_>) -> Result<Deployed, Stop> {
+        match &self.0 {
+            Stages::Build(stages) => stages.render_with(tree, None),
+            Stages::Chart(stages) => stages.render(tree, None),
         }
     }
 

@@ -1,10 +1,9 @@
 //! Puts the edits of chart output to the rule for conflicts. Git's side is the release as each commit renders it.
 
 use helm::carrier::Stop;
-use helm::{ChartSource, Failure, Program};
-use manifests::plan::wanted_whole;
+use helm::{ChartSource, Program};
 use manifests::text_check::{all_text, scalars};
-use model::fields::{diff_by_name, put};
+use model::fields::diff_by_name;
 use model::{CommitId, Edit, FieldPath, Refusal, RefusalCode, Timing};
 use serde_json::Value;
 
@@ -12,65 +11,10 @@ use super::Work;
 use super::earlier::{Earlier, MAX_VERSIONS};
 use super::versions::Version;
 use crate::conflicts::{
-    self, Committer, FieldDecision, Git, RECENT_COMMITS, Range, Rendering, Step, Subject,
+    self, ChainHistory, Committer, FieldDecision, RECENT_COMMITS, Range, Step, Subject, may_change,
+    with_text,
 };
 use crate::doubts::refusal;
-
-/// One object of a release in the commits of the branch.
-struct ReleaseInGit<'a> {
-    earlier: &'a Earlier<'a>,
-    program: &'a mut dyn Program,
-    edit: &'a Edit,
-    range: Range,
-}
-
-impl Git for ReleaseInGit<'_> {
-    type Error = Failure;
-
-    fn render(&mut self, commit: &CommitId) -> Result<Option<Rendering>, Failure> {
-        let rendered = self.earlier.at(self.program, commit, self.edit)?;
-        Ok(rendered.map(|manifest| self.earlier.rendering(manifest, self.edit)))
-    }
-
-    fn since_base(&mut self) -> Result<Range, Failure> {
-        Ok(self.range.clone())
-    }
-
-    fn recent(&mut self) -> Result<Vec<Step>, Failure> {
-        let versions = self.earlier.all(self.program).iter();
-        // Only the whole history tells a late rollback from an edit of something that was never deployed.
-        let may_roll_back =
-            self.edit.is_watched() && self.edit.timing.is_late() && !self.range.steps.is_empty();
-        let count = if may_roll_back {
-            RECENT_COMMITS
-        } else {
-            MAX_VERSIONS
-        };
-        let steps = versions.take(count).map(|version| Step {
-            from: Some(version.commit.clone()),
-            to: version.replaced_in.clone(),
-            made_by: match version.is_replaced_by_us {
-                true => Committer::Us,
-                false => Committer::Other,
-            },
-        });
-        Ok(steps.collect())
-    }
-
-    fn follows_waiting_edit(&self, field: &FieldPath) -> bool {
-        let key = (self.edit.id().clone(), field.clone());
-        let live = self.earlier.live;
-        live.is_some_and(|live| live.unchanged.contains(&key))
-    }
-
-    fn parent(&mut self, commit: &CommitId) -> Result<Option<CommitId>, Failure> {
-        Ok(self
-            .earlier
-            .versions
-            .commits
-            .and_then(|commits| commits.parent(commit)))
-    }
-}
 
 impl Earlier<'_> {
     /// Takes the fields that Git keeps out of the edits, and notes the merged texts.
@@ -97,26 +41,37 @@ impl Earlier<'_> {
             if !has_moved && self.is_deployed() && edit.replaced_texts().next().is_none() {
                 continue;
             }
-            let now = self.in_tree(program, self.workspace.tree, edit)?;
+            let chain = self.chain();
+            let at_tip = chain.render(self.workspace.tree, Some(&mut *program))?;
+            let at_tip = at_tip.find(edit);
             if let Some(live) = self.live.filter(|_| is_listed) {
                 // Without a stored manifest, the object was compared with this render.
-                *edit = edit.clone().with_old_values_in(&now);
+                let compared = at_tip.unwrap_or(&Value::Null);
+                *edit = edit.clone().with_old_values_in(compared);
                 edit.timing = Timing::late(live.commits.tip());
             }
 
-            let subject = Subject {
-                edit: Some(edit),
-                timing: &edit.timing,
-                is_applied_by_hand: false,
-                yields_to_commits: self.workspace.policy.yields_to_commits(),
+            // Only the whole history tells a late rollback from an edit of something that was never deployed.
+            let may_roll_back =
+                edit.is_watched() && edit.timing.is_late() && !range.steps.is_empty();
+            let count = if may_roll_back {
+                RECENT_COMMITS
+            } else {
+                MAX_VERSIONS
             };
-            let mut git = ReleaseInGit {
-                earlier: self,
-                program,
-                edit,
-                range,
+            let policy = self.workspace.policy;
+            let mut history = ChainHistory {
+                chain: &chain,
+                commits: self.versions.commits,
+                helm: Some(&mut *program),
+                live: self.live,
+                defaults: &policy.defaults,
+                since_base: range,
+                recent: &|helm| helm.map_or_else(Vec::new, |it| self.recent(it, count)),
             };
-            let resolution = conflicts::resolve(subject, self.rendering(now, edit), &mut git)?;
+            let subject = Subject::of(edit, policy.yields_to_commits());
+            let change = (subject, history.rendering(at_tip, edit));
+            let resolution = conflicts::resolve(vec![change], &mut history)?.remove(0);
 
             let id = edit.id().clone();
             differences.overwritten.extend(
@@ -159,6 +114,20 @@ impl Earlier<'_> {
         Ok(())
     }
 
+    /// Returns the steps from one version of the release to the next, newest first.
+    fn recent(&self, program: &mut dyn Program, count: usize) -> Vec<Step> {
+        let versions = self.all(program).iter().take(count);
+        let steps = versions.map(|version| Step {
+            from: Some(version.commit.clone()),
+            to: version.replaced_in.clone(),
+            made_by: match version.is_replaced_by_us {
+                true => Committer::Us,
+                false => Committer::Other,
+            },
+        });
+        steps.collect()
+    }
+
     /// Returns whether the release is known to run with the values of the tip. A chart in Git has some of its own.
     fn is_deployed(&self) -> bool {
         let (own, deployed) = (&self.group.release, self.group.installed.values.current());
@@ -179,7 +148,8 @@ impl Earlier<'_> {
         };
         if !is_listed {
             let mut range = live.commits.since(&edit.timing);
-            range.steps.retain(|step| self.may_change_release(step));
+            let reads = |file: &_| self.group.release.reads(file);
+            (range.steps).retain(|step| may_change(live.commits, step, reads));
             return range;
         }
 
@@ -204,34 +174,6 @@ impl Earlier<'_> {
             has_gap: true,
         }
     }
-
-    fn may_change_release(&self, step: &Step) -> bool {
-        let files = |commit: &Option<CommitId>| {
-            let mut files = None;
-            let commits = self.versions.commits?;
-            commits.read(commit.as_ref()?, &mut |tree| {
-                files = Some(tree.files.clone());
-            });
-            files
-        };
-        files(&step.from)
-            .zip(files(&step.to))
-            .is_none_or(|(before, after)| {
-                let changes = after.changes_since(&before);
-                changes
-                    .iter()
-                    .any(|change| self.group.release.reads(&change.path))
-            })
-    }
-
-    fn rendering(&self, manifest: Value, edit: &Edit) -> Rendering {
-        let defaults = &self.workspace.policy.defaults;
-        Rendering::new(
-            manifest.is_object().then_some(manifest),
-            Some(edit),
-            |rendered, state| wanted_whole(rendered, state, defaults),
-        )
-    }
 }
 
 impl Work<'_> {
@@ -240,11 +182,7 @@ impl Work<'_> {
         let mut edits = self.edits.clone();
         for (id, field, text) in &self.merged {
             for edit in edits.iter_mut().filter(|edit| edit.id() == id) {
-                let mut value = Value::Object(edit.value());
-                put(&mut value, field, text.as_str().into());
-                *edit = edit.map_object(|object| {
-                    object.with_fields_of(&value, std::slice::from_ref(field))
-                });
+                *edit = with_text(edit, field, text);
             }
         }
         edits

@@ -1,9 +1,9 @@
 //! Renders a release as earlier commits have it, since the cluster may be behind Git.
 
-use helm::carrier::{Release, Stop, Workspace};
+use helm::carrier::{Release, Workspace};
 use helm::search::{Manifest, manifests};
 use helm::{ChartSource, Failure, Program};
-use model::{CommitId, DesiredObject, FileTree};
+use model::{DesiredObject, FileTree};
 use serde_json::Value;
 
 use super::Live;
@@ -109,41 +109,14 @@ impl Earlier<'_> {
         Ok(found.into_iter().collect::<Result<Vec<_>, _>>()?.concat())
     }
 
-    /// Returns an object as a commit renders it, or null. Returns `None` if the release cannot be read there.
-    pub(super) fn at(
-        &self,
-        program: &mut dyn Program,
-        commit: &CommitId,
-        object: &DesiredObject,
-    ) -> Result<Option<Value>, Failure> {
-        let mut rendered = None;
-        if let Some(commits) = self.versions.commits {
-            commits.read(commit, &mut |tree| {
-                rendered = Some(self.in_tree(program, tree, object));
-            });
-        }
-        match rendered.transpose() {
-            Err(Stop::Refused(failure)) if failure.is_transient => Err(failure),
-            rendered => Ok(rendered.ok().flatten()),
-        }
-    }
-
-    /// Returns an object as some files render it, or null.
-    pub(super) fn in_tree(
-        &self,
-        program: &mut dyn Program,
-        tree: FileTree<'_>,
-        object: &DesiredObject,
-    ) -> Result<Value, Stop> {
-        let chain = Chain::of_chart(ChartStages {
+    pub(super) fn chain(&self) -> Chain<'_> {
+        Chain::of_chart(ChartStages {
             release: &self.group.release,
             name: &self.group.name,
             read_from: self.workspace.tree.files,
             reader: self.versions.reader,
             live: self.live,
-        });
-        let deployed = chain.render(tree, Some(program))?;
-        Ok(deployed.find(object).cloned().unwrap_or_default())
+        })
     }
 
     /// Finds an object among the deployed manifests.

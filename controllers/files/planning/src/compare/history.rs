@@ -25,7 +25,7 @@ pub fn explains_removal(
     delivery: &Delivery,
 ) -> Result<Explains, ReadError> {
     let rendered = match folder.document(delivery.object_id(), delivery.applier())? {
-        Document::Present(rendered) => Some(rendered),
+        Document::Present(rendered) => Some(with_settings(folder, delivery).unwrap_or(rendered)),
         Document::Absent => None,
         Document::Unknown => return Ok(Explains::Unknown),
     };
@@ -46,6 +46,18 @@ pub fn explains_removal(
     } else {
         Explains::No
     })
+}
+
+/// Returns an object with the values of its applier, if edits go there too. The document alone lacks what those add.
+fn with_settings(folder: &RenderedFolder<'_>, delivery: &Delivery) -> Option<Value> {
+    let Change::Upsert { object, .. } = &delivery.change else {
+        return None;
+    };
+    let deployed = folder
+        .policy()
+        .takes_all_routes()
+        .then(|| folder.deployed(object));
+    Some(deployed??.value)
 }
 
 /// Returns whether a write gave each changed field its rendered value, or restored the rendered order of its items.

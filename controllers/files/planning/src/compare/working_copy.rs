@@ -1,13 +1,12 @@
 //! The commits of a working copy, as the rule for conflicts sees them. `pull` is never late.
 
-use std::collections::BTreeMap;
-use std::convert::Infallible;
+use std::cell::OnceCell;
 
 use manifests::plan::{RenderedFolder, as_stored};
 use manifests::{Folder, Policy};
 use model::{ApplierOwner, CommitId, Edit, FileTree, ReadError};
 
-use crate::conflicts::{self, Committer, Git, Range, Rendering, Resolution, Step, Subject};
+use crate::conflicts::{self, Committer, Range, Rendering, Resolution, Step, Subject};
 
 /// The commits of a working copy. Every method may block.
 pub trait History {
@@ -25,33 +24,60 @@ pub trait History {
     }
 }
 
-/// One object in the recent commits that can be built.
-#[derive(Default)]
-struct Versions {
+/// Reads the folder in the commits of a working copy.
+struct WorkingCopy<'a> {
+    history: &'a dyn History,
+    policy: &'a Policy,
+    folder: Folder,
     /// Newest first.
-    commits: Vec<CommitId>,
-    renderings: BTreeMap<CommitId, Rendering>,
+    recent: OnceCell<Vec<CommitId>>,
 }
 
-impl Git for Versions {
-    type Error = Infallible;
+impl WorkingCopy<'_> {
+    /// Returns `None` if the commit cannot be read, or the folder is refused there.
+    fn read<T>(
+        &mut self,
+        commit: &CommitId,
+        read: impl Fn(&mut RenderedFolder<'_>) -> Result<T, ReadError>,
+    ) -> Result<Option<T>, ReadError> {
+        let mut result = Ok(None);
+        self.history.read(commit, &mut |tree| {
+            result = RenderedFolder::read(&mut self.folder, tree, self.policy)
+                .and_then(|earlier| earlier.map(|mut earlier| read(&mut earlier)).transpose());
+        });
+        result
+    }
+}
 
-    fn render(&mut self, commit: &CommitId) -> Result<Option<Rendering>, Infallible> {
-        Ok(self.renderings.remove(commit))
+impl conflicts::History for WorkingCopy<'_> {
+    type Error = ReadError;
+
+    fn render(
+        &mut self,
+        commit: &CommitId,
+        changes: &[Subject<'_>],
+    ) -> Result<Vec<Option<Rendering>>, ReadError> {
+        let rendered = self.read(commit, |earlier| {
+            let rendering =
+                |it: &Subject<'_>| Rendering::in_folder(earlier, it.id, it.edit).map(Some);
+            changes.iter().map(rendering).collect()
+        })?;
+        Ok(rendered.unwrap_or_default())
     }
 
-    fn since_base(&mut self) -> Result<Range, Infallible> {
+    fn since_base(&mut self, _: Subject<'_>) -> Result<Range, ReadError> {
         Ok(Range::default())
     }
 
-    fn recent(&mut self) -> Result<Vec<Step>, Infallible> {
-        let later = std::iter::once(None).chain(self.commits.iter().map(Some));
+    fn recent(&mut self, _: Subject<'_>) -> Result<Vec<Step>, ReadError> {
+        let commits = self.recent.get_or_init(|| self.history.recent());
+        let later = std::iter::once(None).chain(commits.iter().map(Some));
         let step = |(from, to): (&CommitId, Option<&CommitId>)| Step {
             from: Some(from.clone()),
             to: to.cloned(),
             made_by: Committer::Other,
         };
-        Ok(self.commits.iter().zip(later).map(step).collect())
+        Ok(commits.iter().zip(later).map(step).collect())
     }
 }
 
@@ -61,62 +87,41 @@ pub(super) fn resolve(
     tip: &mut RenderedFolder<'_>,
     history: &dyn History,
 ) -> Result<Vec<Resolution>, ReadError> {
-    let (policy, mut folder) = (tip.policy(), Folder::new(tip.policy().folder.clone()));
-    let mut tips = Vec::new();
-    for (edit, last_applied) in edits.iter_mut() {
-        let mut applied = None;
-        if let Some(commit) = edit.applier().and_then(|owner| history.applied(owner)) {
-            read(history, &commit, (&mut folder, policy), &mut |earlier| {
-                applied = earlier.value(edit.id())?;
-                Ok(())
-            })?;
-        }
-        take_old_values(edit, applied.as_ref().unwrap_or(last_applied));
-        tips.push(Rendering::in_folder(tip, edit.id(), Some(edit))?);
-    }
-
-    let mut versions = Vec::from_iter(edits.iter().map(|_| Versions::default()));
-    let open =
-        Vec::from_iter((0..edits.len()).filter(|at| needs_history(&edits[*at].0, &tips[*at])));
-    for commit in open.first().map(|_| history.recent()).unwrap_or_default() {
-        read(history, &commit, (&mut folder, policy), &mut |earlier| {
-            for &at in &open {
-                let edit = &edits[at].0;
-                let rendering = Rendering::in_folder(earlier, edit.id(), Some(edit))?;
-                versions[at].renderings.insert(commit.clone(), rendering);
-                versions[at].commits.push(commit.clone());
-            }
-            Ok(())
-        })?;
-    }
-
-    let decide = |(((edit, _), tip), mut versions): ((&mut (Edit, _), Rendering), Versions)| {
-        // What kubectl applied and no commit has is an edit itself, whose lines a merge would drop.
-        let was_in_git = |field| {
-            let mut renderings = versions.renderings.values().chain([&tip]);
-            renderings.any(|rendering| rendering.has_old(Some(edit), field))
-        };
-        let old = edit
-            .old_values()
-            .iter()
-            .filter(|old| was_in_git(&old.field));
-        *edit = edit.clone().with_old_values(old.cloned().collect());
-
-        let subject = Subject {
-            edit: Some(edit),
-            timing: &edit.timing,
-            is_applied_by_hand: true,
-            yields_to_commits: false,
-        };
-        let Ok(resolution) = conflicts::resolve(subject, tip, &mut versions);
-        resolution
+    let mut copy = WorkingCopy {
+        history,
+        policy: tip.policy(),
+        folder: Folder::new(tip.policy().folder.clone()),
+        recent: OnceCell::new(),
     };
-    Ok(edits
-        .iter_mut()
-        .zip(tips)
-        .zip(versions)
-        .map(decide)
-        .collect())
+    for (edit, last_applied) in edits.iter_mut() {
+        let commit = edit.applier().and_then(|owner| history.applied(owner));
+        let applied = commit.map(|it| copy.read(&it, |earlier| earlier.value(edit.id())));
+        let applied = applied.transpose()?.flatten().flatten();
+        take_old_values(edit, applied.as_ref().unwrap_or(last_applied));
+    }
+
+    // What kubectl applied and no commit has is an edit itself, whose lines a merge would drop.
+    let unknown = conflicts::old_values_from_elsewhere(at_tip(edits, tip)?, &mut copy)?;
+    for ((edit, _), fields) in edits.iter_mut().zip(unknown) {
+        let mut old = edit.old_values().to_vec();
+        old.retain(|old| !fields.contains(&old.field));
+        *edit = edit.clone().with_old_values(old);
+    }
+    conflicts::resolve(at_tip(edits, tip)?, &mut copy)
+}
+
+fn at_tip<'e>(
+    edits: &'e [(Edit, serde_json::Value)],
+    tip: &mut RenderedFolder<'_>,
+) -> Result<Vec<(Subject<'e>, Rendering)>, ReadError> {
+    let changes = edits.iter().map(|(edit, _)| {
+        let subject = Subject {
+            is_applied_by_hand: true,
+            ..Subject::of(edit, false)
+        };
+        Ok((subject, Rendering::in_folder(tip, edit.id(), Some(edit))?))
+    });
+    changes.collect()
 }
 
 /// The values that kubectl applied have no older ones in its manifest.
@@ -135,23 +140,4 @@ fn take_old_values(edit: &mut Edit, applied: &serde_json::Value) {
             .any(|field| field.overlaps(&old.field))
     });
     *edit = known.with_old_values(old);
-}
-
-fn needs_history(edit: &Edit, tip: &Rendering) -> bool {
-    let mut old = edit.old_values().iter();
-    !edit.applied_by_kubectl().is_empty() || old.any(|old| !tip.has_old(Some(edit), &old.field))
-}
-
-fn read(
-    history: &dyn History,
-    commit: &CommitId,
-    (folder, policy): (&mut Folder, &Policy),
-    visit: &mut dyn FnMut(&mut RenderedFolder<'_>) -> Result<(), ReadError>,
-) -> Result<(), ReadError> {
-    let mut result = Ok(());
-    history.read(commit, &mut |tree| {
-        result = RenderedFolder::read(folder, tree, policy)
-            .and_then(|earlier| earlier.map_or(Ok(()), |mut earlier| visit(&mut earlier)));
-    });
-    result
 }

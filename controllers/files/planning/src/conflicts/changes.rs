@@ -1,12 +1,12 @@
 //! The one walk of the history. Nothing is written to a folder that cannot be built, so the commits from its break to
 //! its repair count as one.
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use model::CommitId;
 
-use super::{Committer, Git, Rendering, Step};
+use super::in_git::{ChainInGit, Stop};
+use super::{Committer, History, Rendering, Step};
 
 /// How many commits before a range are searched for one that can be built.
 const MAX_BROKEN: usize = 1000;
@@ -21,32 +21,17 @@ pub(super) struct Change {
     pub(super) made_by: Committer,
 }
 
-/// Renders each commit once.
-pub(super) struct Renderings<'g, G> {
-    pub(super) git: &'g mut G,
-    pub(super) tip: Rc<Rendering>,
-    known: BTreeMap<CommitId, Option<Rc<Rendering>>>,
-}
-
-impl<'g, G: Git> Renderings<'g, G> {
-    pub(super) fn new(git: &'g mut G, tip: Rendering) -> Self {
-        Self {
-            git,
-            tip: Rc::new(tip),
-            known: BTreeMap::new(),
-        }
-    }
-
+impl<H: History> ChainInGit<'_, '_, H> {
     /// Returns the changes of some steps, newest first, up to the first one that `is_enough`.
     pub(super) fn changes(
         &mut self,
         steps: &[Step],
         mut is_enough: impl FnMut(&Change) -> bool,
-    ) -> Result<Vec<Change>, G::Error> {
+    ) -> Result<Vec<Change>, Stop<H::Error>> {
         let (mut changes, mut steps) = (Vec::<Change>::new(), steps.iter());
         while let Some(step) = steps.next() {
             let after = match &step.to {
-                Some(commit) => self.at(Some(commit))?,
+                Some(commit) => self.at(commit)?,
                 None => None,
             };
             let repaired = || changes.last().and_then(|newer| newer.before.clone());
@@ -54,7 +39,7 @@ impl<'g, G: Git> Renderings<'g, G> {
 
             let change = Change {
                 before: self.before(step, &mut steps)?,
-                after: after.unwrap_or_else(|| Rc::clone(&self.tip)),
+                after: after.unwrap_or_else(|| self.tip()),
                 commit: step.to.clone(),
                 made_by: step.made_by,
             };
@@ -72,15 +57,15 @@ impl<'g, G: Git> Renderings<'g, G> {
         &mut self,
         step: &Step,
         older: &mut std::slice::Iter<'_, Step>,
-    ) -> Result<Option<Rc<Rendering>>, G::Error> {
+    ) -> Result<Option<Rc<Rendering>>, Stop<H::Error>> {
         let mut commit = step.from.clone();
         for _ in 0..MAX_BROKEN {
-            let (None, Some(broken)) = (self.at(commit.as_ref())?, &commit) else {
-                return self.at(commit.as_ref());
+            let (None, Some(broken)) = (self.state_at(commit.as_ref())?, &commit) else {
+                return self.state_at(commit.as_ref());
             };
             commit = match older.next() {
                 Some(step) => step.from.clone(),
-                None => match self.git.parent(broken)? {
+                None => match self.parent(broken)? {
                     Some(parent) => Some(parent),
                     None => break,
                 },
@@ -89,14 +74,8 @@ impl<'g, G: Git> Renderings<'g, G> {
         Ok(None)
     }
 
-    fn at(&mut self, commit: Option<&CommitId>) -> Result<Option<Rc<Rendering>>, G::Error> {
-        let Some(commit) = commit else {
-            return Ok(Some(Rc::default()));
-        };
-        if !self.known.contains_key(commit) {
-            let rendering = self.git.render(commit)?.map(Rc::new);
-            self.known.insert(commit.clone(), rendering);
-        }
-        Ok(self.known[commit].clone())
+    /// Nothing is before the first commit.
+    fn state_at(&self, commit: Option<&CommitId>) -> Result<Option<Rc<Rendering>>, Stop<H::Error>> {
+        commit.map_or_else(|| Ok(Some(Rc::default())), |commit| self.at(commit))
     }
 }

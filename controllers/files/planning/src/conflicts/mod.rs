@@ -1,21 +1,26 @@
 //! The one rule for an edit of something that Git has changed too.
 //!
-//! [`rule`] decides each field from its old and new value, the edit's timing and what [`Git`] renders. Documents, chart
-//! output, snapshots and `pull` each implement that interface. [`rendering`] compares one commit with the edit, and
-//! [`changes`] walks the history. The result is a [`Resolution`].
+//! [`rule`] decides each field from its old and new value, the edit's timing and what Git renders. [`in_git`] asks a
+//! [`History`] for that, and [`chain`] is the history of a release or of an applier's settings. [`rendering`] compares one
+//! commit with the edit, and [`changes`] walks the commits. The result is a [`Resolution`].
 
+mod chain;
 mod changes;
+mod in_git;
 mod rendering;
 mod resolution;
 mod rule;
 #[cfg(test)]
 pub(crate) mod tests;
 
-use model::{CommitId, Edit, FieldPath, Leftover, ResourceId, Timing};
+use model::{ApplierOwner, CommitId, Edit, FieldPath, Leftover, ResourceId, Timing};
 
+pub(crate) use chain::{ChainHistory, may_change};
+pub(crate) use in_git::old_values_from_elsewhere;
+pub use in_git::resolve;
 pub use rendering::Rendering;
+pub(crate) use resolution::with_text;
 pub use resolution::{FieldDecision, Resolution};
-pub use rule::resolve;
 
 /// How many commits count as recent.
 pub const RECENT_COMMITS: usize = 50;
@@ -23,8 +28,11 @@ pub const RECENT_COMMITS: usize = 50;
 /// The change to decide about.
 #[derive(Clone, Copy)]
 pub struct Subject<'a> {
+    pub id: &'a ResourceId,
     /// `None` for a deletion.
     pub edit: Option<&'a Edit>,
+    /// The applier of a deleted object.
+    pub deleted_from: Option<&'a ApplierOwner>,
     pub timing: &'a Timing,
     /// Whether `kubectl apply` is how commits get into the cluster.
     pub is_applied_by_hand: bool,
@@ -32,49 +40,51 @@ pub struct Subject<'a> {
     pub yields_to_commits: bool,
 }
 
-/// The history of the changed object. Every method may block.
-pub trait Git {
+impl<'a> Subject<'a> {
+    /// Returns an edit beside an applier.
+    pub(crate) fn of(edit: &'a Edit, yields_to_commits: bool) -> Self {
+        Self {
+            id: edit.id(),
+            edit: Some(edit),
+            deleted_from: None,
+            timing: &edit.timing,
+            is_applied_by_hand: false,
+            yields_to_commits,
+        }
+    }
+}
+
+/// The commits of a branch or a working copy. Every method may block, and fails only if a later attempt may succeed.
+#[expect(clippy::missing_errors_doc, reason = "the trait says it once")]
+pub trait History {
     type Error;
 
-    /// Returns the object as a commit renders it, or `None` if that commit cannot be read or built.
-    ///
-    /// # Errors
-    /// Fails if a later attempt may succeed.
-    fn render(&mut self, commit: &CommitId) -> Result<Option<Rendering>, Self::Error>;
+    /// Returns each object as a commit renders it, or `None` if that commit cannot be read or built.
+    fn render(
+        &mut self,
+        commit: &CommitId,
+        changes: &[Subject<'_>],
+    ) -> Result<Vec<Option<Rendering>>, Self::Error>;
 
-    /// Returns the commits of others since the base that may have changed the object.
-    ///
-    /// # Errors
-    /// Fails if the history cannot be fetched.
-    fn since_base(&mut self) -> Result<Range, Self::Error>;
+    /// Returns the commits of others since the base that may have changed an object.
+    fn since_base(&mut self, change: Subject<'_>) -> Result<Range, Self::Error>;
 
-    /// Returns the recent commits that may have changed the object, ours too, newest first.
-    ///
-    /// # Errors
-    /// Fails if the history cannot be fetched.
-    fn recent(&mut self) -> Result<Vec<Step>, Self::Error> {
-        Ok(Vec::new())
-    }
+    /// Returns the recent commits that may have changed an object, ours too, newest first.
+    fn recent(&mut self, change: Subject<'_>) -> Result<Vec<Step>, Self::Error>;
 
     /// Returns the first parent of a commit, if it can be had.
-    ///
-    /// # Errors
-    /// Fails if the history cannot be fetched.
     fn parent(&mut self, _commit: &CommitId) -> Result<Option<CommitId>, Self::Error> {
         Ok(None)
     }
 
     /// Returns whether an edit that has waited just before this one may have set the old value of a field.
-    fn follows_waiting_edit(&self, _field: &FieldPath) -> bool {
+    fn follows_waiting_edit(&self, _id: &ResourceId, _field: &FieldPath) -> bool {
         false
     }
 
-    /// Returns the changed fields whose old values did not come from Git.
-    ///
-    /// # Errors
-    /// Fails if the history cannot be fetched.
-    fn not_from_git(&mut self) -> Result<Vec<FieldPath>, Self::Error> {
-        Ok(Vec::new())
+    /// Returns the changed fields of each edit whose old values did not come from Git.
+    fn not_from_git(&mut self, edits: &[&Edit]) -> Result<Vec<Vec<FieldPath>>, Self::Error> {
+        Ok(vec![Vec::new(); edits.len()])
     }
 }
 

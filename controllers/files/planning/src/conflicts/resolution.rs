@@ -1,5 +1,6 @@
 //! What the rule has decided about each field of a change, and the report about those that are not written.
 
+use model::fields::put;
 use model::{CommitId, Edit, FieldPath, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
 
@@ -42,7 +43,7 @@ impl FieldDecision {
         matches!(self, Self::EarlierCommit | Self::Reverted | Self::GitStays)
     }
 
-    pub(super) fn is_written(&self) -> bool {
+    pub(crate) fn is_written(&self) -> bool {
         matches!(
             self,
             Self::Written(_) | Self::Merged(_) | Self::Overwrites(_)
@@ -161,4 +162,11 @@ impl Resolution {
             ),
         })
     }
+}
+
+/// Returns an edit with the text of a merge.
+pub(crate) fn with_text(edit: &Edit, field: &FieldPath, text: &str) -> Edit {
+    let mut value = Value::Object(edit.value());
+    put(&mut value, field, text.into());
+    edit.map_object(|object| object.with_fields_of(&value, std::slice::from_ref(field)))
 }

@@ -6,20 +6,15 @@ use model::edit::Old;
 use model::fields::may_replace;
 use model::{CommitId, Delay, Edit, FieldPath};
 
-use super::changes::{Change, Renderings};
+use super::changes::Change;
+use super::in_git::{ChainInGit, Stop};
+use super::{Committer, FieldDecision, History, Rendering, Resolution, Subject};
 
-use super::{Committer, FieldDecision, Git, Range, Rendering, Resolution, Step, Subject};
-
-/// Decides each field of a change. `tip` includes our unpushed commits. A fresh edit of what the tip has reads no
-/// other commit.
-///
-/// # Errors
-/// Fails if `git` does.
-pub fn resolve<G: Git>(
-    subject: Subject<'_>,
-    tip: Rendering,
-    git: &mut G,
-) -> Result<Resolution, G::Error> {
+/// Decides each field of a change.
+pub(super) fn resolve<H: History>(
+    git: &mut ChainInGit<'_, '_, H>,
+) -> Result<Resolution, Stop<H::Error>> {
+    let (subject, tip) = (git.subject(), git.tip());
     // A creation, a deletion and an encrypted document are one field.
     let by_field = subject
         .edit
@@ -29,9 +24,8 @@ pub fn resolve<G: Git>(
 
     let mut rule = Rule {
         subject,
-        renderings: Renderings::new(git, tip),
-        since_base: None,
-        recent: None,
+        tip: Rc::clone(&tip),
+        git,
     };
     let mut verdicts = Vec::new();
     for field in fields {
@@ -40,8 +34,7 @@ pub fn resolve<G: Git>(
 
     let yields_to = rule.winning_commit(&verdicts)?;
 
-    let tip = &rule.renderings.tip;
-    keep_together(&mut verdicts, tip);
+    keep_together(&mut verdicts, &tip);
     Ok(Resolution::new(
         verdicts,
         yields_to,
@@ -49,20 +42,19 @@ pub fn resolve<G: Git>(
     ))
 }
 
-struct Rule<'a, 'g, G> {
-    subject: Subject<'a>,
-    renderings: Renderings<'g, G>,
-    since_base: Option<Rc<Range>>,
-    recent: Option<Rc<[Step]>>,
+struct Rule<'g, 'r, 's, H> {
+    subject: Subject<'s>,
+    tip: Rc<Rendering>,
+    git: &'g mut ChainInGit<'r, 's, H>,
 }
 
-impl<G: Git> Rule<'_, '_, G> {
-    fn decide(&mut self, field: &FieldPath) -> Result<FieldDecision, G::Error> {
+impl<H: History> Rule<'_, '_, '_, H> {
+    fn decide(&mut self, field: &FieldPath) -> Result<FieldDecision, Stop<H::Error>> {
         let verdict = self.compare(field)?;
 
         // The planner refuses such a field wherever it gets one, so this row matters only for the others.
         if verdict.keeps_git() {
-            let refused = self.renderings.git.not_from_git()?;
+            let refused = self.git.not_from_git()?;
             if field.parent().is_some() && refused.iter().any(|path| path.overlaps(field)) {
                 return Ok(FieldDecision::NotFromGit);
             }
@@ -70,9 +62,9 @@ impl<G: Git> Rule<'_, '_, G> {
         Ok(verdict)
     }
 
-    fn compare(&mut self, field: &FieldPath) -> Result<FieldDecision, G::Error> {
+    fn compare(&mut self, field: &FieldPath) -> Result<FieldDecision, Stop<H::Error>> {
         let Subject { edit, timing, .. } = self.subject;
-        let tip = Rc::clone(&self.renderings.tip);
+        let tip = Rc::clone(&self.tip);
 
         if tip.has_new(edit, field) {
             return Ok(FieldDecision::Unchanged(
@@ -105,14 +97,14 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns whether others have taken their changes back. That stands for "the tip has old" if old is unknown.
-    fn is_as_at_base(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+    fn is_as_at_base(&mut self, field: &FieldPath) -> Result<bool, Stop<H::Error>> {
         let edit = self.subject.edit;
         if edit.is_some_and(|edit| edit.knows_old(field)) {
             return Ok(false);
         }
         let changes = self.changes_by_others(field)?;
         let at_base = changes.last().and_then(|first| first.before.as_ref());
-        let at_tip = self.renderings.tip.content(edit, field);
+        let at_tip = self.tip.content(edit, field);
         Ok(at_base.is_some_and(|base| base.content(edit, field) == at_tip))
     }
 
@@ -120,7 +112,7 @@ impl<G: Git> Rule<'_, '_, G> {
     fn winning_commit(
         &mut self,
         verdicts: &[(FieldPath, FieldDecision)],
-    ) -> Result<Option<CommitId>, G::Error> {
+    ) -> Result<Option<CommitId>, Stop<H::Error>> {
         let mut yielded = verdicts.iter().filter(|(_, verdict)| {
             matches!(verdict, FieldDecision::GitStays | FieldDecision::Reverted)
         });
@@ -132,7 +124,7 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns whether `kubectl apply` gave the field the value of an earlier commit, as a pipeline does.
-    fn applies_earlier_commit(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+    fn applies_earlier_commit(&mut self, field: &FieldPath) -> Result<bool, Stop<H::Error>> {
         let Some(edit) = self
             .subject
             .edit
@@ -160,10 +152,10 @@ impl<G: Git> Rule<'_, '_, G> {
         };
         let has_version = |change: &Change| change.before.as_deref().is_some_and(is_applied);
 
-        let steps = self.recent()?;
-        let changes = self.renderings.changes(&steps, has_version)?;
+        let steps = self.git.recent()?;
+        let changes = self.git.changes(&steps, has_version)?;
         // Whoever deletes an object and applies it again wants it back.
-        let is_absent = field.parent().is_none() && self.renderings.tip.document.is_none();
+        let is_absent = field.parent().is_none() && self.tip.document.is_none();
         let is_deleted_by_us = |change: &Change| {
             is_absent && change.made_by == Committer::Us && change.after.document.is_none()
         };
@@ -173,9 +165,9 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns whether somebody has taken the edit, or a line of it, out of Git again.
-    fn is_reverted(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+    fn is_reverted(&mut self, field: &FieldPath) -> Result<bool, Stop<H::Error>> {
         let Subject { edit, timing, .. } = self.subject;
-        if timing.delay == Delay::Recovered && self.since_base()?.has_gap {
+        if timing.delay == Delay::Recovered && self.git.since_base()?.has_gap {
             return Ok(true);
         }
 
@@ -195,7 +187,11 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns whether the edit came after the first of the changes since its base, because Git had its value all along.
-    fn is_rolled_back(&mut self, changes: &[Change], field: &FieldPath) -> Result<bool, G::Error> {
+    fn is_rolled_back(
+        &mut self,
+        changes: &[Change],
+        field: &FieldPath,
+    ) -> Result<bool, Stop<H::Error>> {
         let edit = self.subject.edit;
         let first = changes
             .last()
@@ -214,7 +210,7 @@ impl<G: Git> Rule<'_, '_, G> {
         }
 
         // If it returns to an earlier value, the cluster may never have left that, and the edit deployed the base by hand.
-        let steps = self.recent()?;
+        let steps = self.git.recent()?;
         let own = steps.iter().position(|step| step.to == first.commit);
         let had_value = |change: &Change| {
             change.before.as_ref().is_some_and(|before| {
@@ -222,15 +218,13 @@ impl<G: Git> Rule<'_, '_, G> {
                     || before.content(edit, field) == first.after.content(edit, field)
             })
         };
-        let earlier = self
-            .renderings
-            .changes(&steps[own.unwrap_or(0)..], had_value)?;
+        let earlier = self.git.changes(&steps[own.unwrap_or(0)..], had_value)?;
         Ok(!earlier.last().is_some_and(had_value))
     }
 
     /// Returns whether another edit may have set the old value of a field. Its manager shows that only beside an applier, and not for a removal.
     fn may_undo_edit(&self, field: &FieldPath) -> bool {
-        if self.renderings.git.follows_waiting_edit(field) {
+        if self.git.follows_waiting_edit(field) {
             return true;
         }
         let has_applier = !self.subject.is_applied_by_hand;
@@ -243,20 +237,23 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns whether nobody else has changed the field since the base, or since the commit that gave its old value.
-    fn follows_others(&mut self, field: &FieldPath) -> Result<bool, G::Error> {
+    fn follows_others(&mut self, field: &FieldPath) -> Result<bool, Stop<H::Error>> {
         Ok(match self.changes_by_others(field)?.first() {
             Some(last) => last.after.has_old(self.subject.edit, field),
             // Whatever is missing of the history, a creation replaces nothing.
             None => {
-                let creates = self.renderings.tip.document.is_none()
-                    && self.subject.edit.is_some_and(Edit::is_whole);
-                creates || !self.since_base()?.has_gap
+                let creates =
+                    self.tip.document.is_none() && self.subject.edit.is_some_and(Edit::is_whole);
+                creates || !self.git.since_base()?.has_gap
             }
         })
     }
 
     /// Returns the commit since the base that set what the tip has. With an unknown old value, it may have been applied.
-    fn overwritten_commit(&mut self, field: &FieldPath) -> Result<Option<CommitId>, G::Error> {
+    fn overwritten_commit(
+        &mut self,
+        field: &FieldPath,
+    ) -> Result<Option<CommitId>, Stop<H::Error>> {
         let changes = self.changes_by_others(field)?;
         let knows_old = self.subject.edit.is_some_and(|edit| edit.knows_old(field));
         let last = changes
@@ -266,7 +263,7 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns an older commit of somebody else whose value the editor has not seen, because it is not applied.
-    fn unseen_commit(&mut self, field: &FieldPath) -> Result<Option<CommitId>, G::Error> {
+    fn unseen_commit(&mut self, field: &FieldPath) -> Result<Option<CommitId>, Stop<H::Error>> {
         let Subject { edit, timing, .. } = self.subject;
         // A snapshot is compared with an applied commit.
         let Some(edit) = edit.filter(|edit| edit.is_watched() || !timing.is_late()) else {
@@ -276,7 +273,7 @@ impl<G: Git> Rule<'_, '_, G> {
         let may_be_earlier = !edit.is_watched()
             && edit.applied_by_kubectl().contains(field)
             && field.parent().is_none();
-        if self.renderings.tip.document.is_none() || !(edit.knows_old(field) || may_be_earlier) {
+        if self.tip.document.is_none() || !(edit.knows_old(field) || may_be_earlier) {
             return Ok(None);
         }
 
@@ -289,8 +286,8 @@ impl<G: Git> Rule<'_, '_, G> {
             changes_field(change, Some(edit), field)
                 && (change.made_by == Committer::Us || is_from_old(change))
         };
-        let steps = self.recent()?;
-        let mut changes = self.renderings.changes(&steps, is_enough)?;
+        let steps = self.git.recent()?;
+        let mut changes = self.git.changes(&steps, is_enough)?;
         changes.retain(|change| changes_field(change, Some(edit), field));
 
         let is_unseen = |last: &&Change| {
@@ -305,7 +302,7 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns the commit that `kubectl apply` undoes beside other changes, as that of an old checkout does.
-    fn undone_commit(&mut self, field: &FieldPath) -> Result<Option<CommitId>, G::Error> {
+    fn undone_commit(&mut self, field: &FieldPath) -> Result<Option<CommitId>, Stop<H::Error>> {
         let edit = self.subject.edit;
         let applied = edit
             .filter(|edit| edit.is_watched())
@@ -320,8 +317,8 @@ impl<G: Git> Rule<'_, '_, G> {
                 .as_ref()
                 .is_some_and(|before| before.has_new(edit, field))
         };
-        let steps = self.recent()?;
-        let changes = self.renderings.changes(&steps, had_value)?;
+        let steps = self.git.recent()?;
+        let changes = self.git.changes(&steps, had_value)?;
         let last = changes
             .iter()
             .find(|change| changes_field(change, edit, field));
@@ -332,7 +329,7 @@ impl<G: Git> Rule<'_, '_, G> {
 
     fn is_at_tip(&self, change: &Change, field: &FieldPath) -> bool {
         let edit = self.subject.edit;
-        let tip = &self.renderings.tip;
+        let tip = &self.tip;
         let has_lines =
             |before: &Rc<Rendering>| tip.has_lines_changed(before, &change.after, field);
         change.after.content(edit, field) == tip.content(edit, field)
@@ -340,27 +337,11 @@ impl<G: Git> Rule<'_, '_, G> {
     }
 
     /// Returns how others have changed the field since the base, newest first.
-    fn changes_by_others(&mut self, field: &FieldPath) -> Result<Vec<Change>, G::Error> {
-        let range = self.since_base()?;
-        let mut changes = self.renderings.changes(&range.steps, |_| false)?;
+    fn changes_by_others(&mut self, field: &FieldPath) -> Result<Vec<Change>, Stop<H::Error>> {
+        let range = self.git.since_base()?;
+        let mut changes = self.git.changes(&range.steps, |_| false)?;
         changes.retain(|change| changes_field(change, self.subject.edit, field));
         Ok(changes)
-    }
-
-    fn since_base(&mut self) -> Result<Rc<Range>, G::Error> {
-        let range = match self.since_base.take() {
-            Some(range) => range,
-            None => Rc::new(self.renderings.git.since_base()?),
-        };
-        Ok(Rc::clone(self.since_base.insert(range)))
-    }
-
-    fn recent(&mut self) -> Result<Rc<[Step]>, G::Error> {
-        let steps = match self.recent.take() {
-            Some(steps) => steps,
-            None => self.renderings.git.recent()?.into(),
-        };
-        Ok(Rc::clone(self.recent.insert(steps)))
     }
 }
 

@@ -9,7 +9,7 @@ use model::sanitize::sanitize;
 use model::{CommitId, Delay, Edit, FieldPath, LiveObject, ServedType, Timing, TypeId};
 use serde_json::{Value, json};
 
-use super::{Committer, FieldDecision, Git, Range, Rendering, Step, Subject, resolve};
+use super::{Committer, FieldDecision, History, Range, Rendering, Step, Subject, resolve};
 
 /// The value of the key in each commit, from the base on. `-` has no document, `!` does not build, and a commit of ours
 /// ends in `*`.
@@ -37,25 +37,27 @@ impl Commits<'_> {
     pub(crate) fn resolve(&mut self, yields_to_commits: bool) -> super::Resolution {
         let (edit, tip) = (self.edit, self.at(self.values.len() - 1).unwrap());
         let subject = Subject {
-            edit: Some(edit),
-            timing: &edit.timing,
             is_applied_by_hand: true,
-            yields_to_commits,
+            ..Subject::of(edit, yields_to_commits)
         };
-        let Ok(resolution) = resolve(subject, tip, self);
-        resolution
+        let Ok(mut resolutions) = resolve(vec![(subject, tip)], self);
+        resolutions.remove(0)
     }
 }
 
-impl Git for Commits<'_> {
+impl History for Commits<'_> {
     type Error = Infallible;
 
-    fn render(&mut self, commit: &CommitId) -> Result<Option<Rendering>, Infallible> {
-        Ok(self.at(commit.as_str().parse().unwrap()))
+    fn render(
+        &mut self,
+        commit: &CommitId,
+        _: &[Subject<'_>],
+    ) -> Result<Vec<Option<Rendering>>, Infallible> {
+        Ok(vec![self.at(commit.as_str().parse().unwrap())])
     }
 
-    fn since_base(&mut self) -> Result<Range, Infallible> {
-        let mut steps = self.recent()?;
+    fn since_base(&mut self, change: Subject<'_>) -> Result<Range, Infallible> {
+        let mut steps = self.recent(change)?;
         steps.retain(|step| step.made_by != Committer::Us);
         Ok(Range {
             steps,
@@ -63,7 +65,7 @@ impl Git for Commits<'_> {
         })
     }
 
-    fn recent(&mut self) -> Result<Vec<Step>, Infallible> {
+    fn recent(&mut self, _: Subject<'_>) -> Result<Vec<Step>, Infallible> {
         let is_ours = |value: &&str| value.ends_with('*');
         let step = |index: usize| Step {
             from: Some(id(index - 1)),

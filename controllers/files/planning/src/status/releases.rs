@@ -7,7 +7,6 @@ use manifests::{Folder, Policy};
 use model::{CommitId, DesiredObject, FileTree, ReadError};
 use serde_json::Value;
 
-use crate::chain::{Chain, Deployed};
 use crate::charts::{Candidate, Releases, release_key};
 use crate::{Helm, Live};
 
@@ -135,7 +134,8 @@ fn render_one<'a>(
             (_, None) => Some(at_tip.clone()),
             (_, Some(commit)) => {
                 if !earlier.contains_key(commit) {
-                    earlier.insert(*commit, render_at(&chain, commit, helm, live)?);
+                    let then = chain.render_at(live.commits, commit, Some(&mut *helm.program))?;
+                    earlier.insert(*commit, then);
                 }
                 let then = earlier[commit].as_ref();
                 then.map(|it| it.find(object).cloned().unwrap_or_default())
@@ -148,23 +148,6 @@ fn render_one<'a>(
         }));
     }
     Ok(outputs)
-}
-
-/// Returns `None` if the commit cannot be read or rendered.
-fn render_at(
-    chain: &Chain<'_>,
-    commit: &CommitId,
-    helm: &mut Helm<'_>,
-    live: &Live<'_>,
-) -> Result<Option<Deployed>, Stop> {
-    let mut rendered = None;
-    live.commits.read(commit, &mut |tree| {
-        rendered = Some(chain.render(tree, Some(helm.program)));
-    });
-    match rendered.transpose() {
-        Err(Stop::Refused(failure)) if !failure.is_transient => Ok(None),
-        rendered => rendered,
-    }
 }
 
 impl Output {

@@ -9,7 +9,7 @@ use manifests::plan::{UnseenCommit, UnseenCommits};
 use manifests::{DecidedActions, Intent, Policy};
 use model::capture::Exclusions;
 use model::{CommitId, Delay, Edit, FieldName, Files, Refusal, RefusalCode, ResourceId, Timing};
-use planning::conflicts::{FieldDecision, RECENT_COMMITS, Step};
+use planning::conflicts::{FieldDecision, RECENT_COMMITS, Step, Subject};
 use repository::Attempt;
 use writer_state::applier::SnapshotBase;
 
@@ -18,7 +18,7 @@ use writer_state::state::{Draft, PendingWrite, kept_document};
 use super::CycleError;
 use super::cycle_error::from_store;
 use super::decide::SetAside;
-use super::history::{Changed, Origin};
+use super::history::Origin;
 use super::order::Cycle;
 use super::shared::SharedEdits;
 use crate::message::TargetConfig;
@@ -49,11 +49,13 @@ impl Cycle<'_> {
         let appliers = BTreeMap::from_iter(
             entries.filter_map(|entry| Some((entry.object_id(), entry.applier()?))),
         );
-        let changes = open.iter().map(|Open { id, edit, timing }| Changed {
+        let changes = open.iter().map(|Open { id, edit, timing }| Subject {
             deleted_from: appliers.get(id).copied(),
             id,
             edit: edit.as_deref(),
             timing,
+            is_applied_by_hand: policy.sharing.as_ref().is_some_and(|it| it.has_no_applier),
+            yields_to_commits: policy.yields_to_commits(),
         });
         let changes = Vec::from_iter(changes);
         let mut unchanged = std::mem::take(&mut self.git.unchanged);
@@ -78,7 +80,7 @@ impl Cycle<'_> {
         )?;
 
         let mut yielding = BTreeMap::new();
-        for (Changed { id, edit, .. }, resolution) in changes.into_iter().zip(resolutions) {
+        for (Subject { id, edit, .. }, resolution) in changes.into_iter().zip(resolutions) {
             let verdicts = resolution.verdicts().iter();
             // What kubectl applies and the tip has is the commit itself.
             let applied = edit.map(Edit::applied_by_kubectl).unwrap_or_default();
@@ -140,7 +142,7 @@ impl Cycle<'_> {
         removable.into_iter().map(report).collect()
     }
 
-    /// Returns the recent commits of others since the base of each edit, if a route may have to yield to them.
+    /// Returns the recent commits of others since the base of each edit, if the patch of a remote object may have to yield to them.
     pub(super) fn unseen_commits(
         &mut self,
         policy: &Policy,

@@ -41,19 +41,23 @@ impl Cycle<'_> {
         task: Task<'_>,
         intents: &[Intent],
     ) -> Result<(Outcome, Vec<HelmReport>), CycleError> {
-        let Some(mut charts) = Charts::new(
+        let mut charts = Charts::new(
             &*self.git.catalogs,
             task.target,
             task.policy,
             &self.git.inspection,
-        ) else {
+        );
+        // The planner reads earlier commits only for charts, and for the settings of appliers.
+        if charts.is_none() && !task.policy.takes_all_routes() {
             return self.plan_once(task, intents, None, None);
-        };
-        charts.wake_when_free(&self.git.inspection);
+        }
+        if let Some(charts) = &mut charts {
+            charts.wake_when_free(&self.git.inspection);
+        }
         let moves = self.moves_for(intents)?;
         let planned = self.with_past(&moves, |cycle, past| {
             let live = cycle.live(past, task.target, task.draft);
-            cycle.plan_once(task, intents, Some(&mut charts), Some(&live))
+            cycle.plan_once(task, intents, charts.as_mut(), Some(&live))
         })?;
         self.note_releases(task.target, intents, &planned.0);
         let unchanged = &planned.0.differences.unchanged;

@@ -4,7 +4,7 @@ use model::{CommitId, RepoPath, Signature};
 use repository::TreeEdit;
 
 use crate::host::Host;
-use crate::layout::{Files, KUSTOMIZATION, Layout};
+use crate::layout::{Files, Layout};
 use crate::objects::{Data, Objects};
 
 pub(crate) struct Git {
@@ -67,7 +67,10 @@ impl Git {
     pub(crate) fn push_all(&mut self, objects: Objects, is_broken: bool) {
         let mut files = self.layout.files(&objects);
         if is_broken {
-            files.insert(KUSTOMIZATION.to_owned(), "resources: [\n".to_owned());
+            files.insert(
+                self.layout.breakable().to_owned(),
+                "resources: [\n".to_owned(),
+            );
         }
         // The first keeps a folder without objects in Git, and the second makes every push a commit.
         files.insert("a/README.md".to_owned(), "The shop.\n".to_owned());

@@ -13,8 +13,9 @@ use crate::target::{catalog, folder};
 
 pub(crate) type Files = BTreeMap<String, String>;
 
-pub(crate) const KUSTOMIZATION: &str = "a/kustomization.yaml";
+const KUSTOMIZATION: &str = "a/kustomization.yaml";
 const RELEASE: &str = "a/release.yaml";
+const APPLIER: &str = "a/cluster/apps.yaml";
 
 /// How the folder holds [`APP`] and [`WEB`]. Other objects are always plain documents.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -25,9 +26,12 @@ pub(crate) enum Layout {
     Overlay,
     /// As the values of a HelmRelease.
     Helm,
+    /// As patches in the document of their Kustomization, which a parent applies.
+    Settings,
 }
 
 impl Layout {
+    /// Those that random runs draw from.
     pub(crate) const ALL: [Self; 3] = [Self::Plain, Self::Overlay, Self::Helm];
 
     pub(crate) fn files(self, objects: &Objects) -> Files {
@@ -45,12 +49,21 @@ impl Layout {
             Self::Plain => {}
             Self::Overlay => add_overlay(&mut files, objects),
             Self::Helm => files.extend([(RELEASE.to_owned(), chart::release(objects))]),
+            Self::Settings => add_applier(&mut files, objects),
         }
         let text = |document: Value| yaml::canonical(document.as_object().unwrap());
         files
             .into_iter()
             .map(|(path, document)| (path, text(document)))
             .collect()
+    }
+
+    /// Returns the file whose fault stops every write.
+    pub(crate) fn breakable(self) -> &'static str {
+        match self {
+            Self::Settings => "a/team-a/kustomization.yaml",
+            _ => KUSTOMIZATION,
+        }
     }
 
     /// Returns `None` if the folder is refused.
@@ -72,8 +85,38 @@ impl Layout {
             objects.remove(chart::NAME);
             objects.extend(chart::render(&release["spec"]["values"]));
         }
+        if self == Self::Settings {
+            for entry in patches(files) {
+                let patch = yaml::values(entry["patch"].as_str().unwrap()).unwrap();
+                let name = patch[0]["metadata"]["name"].as_str().unwrap();
+                objects.get_mut(name).unwrap().extend(data_of(&patch[0]));
+            }
+        }
         Some(objects)
     }
+}
+
+/// Returns the patches of the Kustomization in [`Layout::Settings`].
+pub(crate) fn patches(files: &Files) -> Vec<Value> {
+    let applier = yaml::values(&files[APPLIER]).unwrap().remove(0);
+    applier["spec"]["patches"].as_array().unwrap().clone()
+}
+
+/// The documents have none of the keys.
+fn add_applier(files: &mut BTreeMap<String, Value>, objects: &Objects) {
+    let mut patches = Vec::new();
+    for name in [APP, WEB] {
+        let resource = &served(name).type_id.resource;
+        let path = format!("a/{NAMESPACE}/{resource}/{name}.yaml");
+        files.insert(path, document(name, &Data::new()));
+
+        let patch = yaml::canonical(document(name, &objects[name]).as_object().unwrap());
+        patches.push(json!({"patch": patch, "target": {"kind": served(name).kind, "name": name}}));
+    }
+    let spec = json!({"path": format!("./a/{NAMESPACE}"), "sourceRef": {"kind": "GitRepository", "name": "flux-system"}, "patches": patches});
+    let applier = json!({"apiVersion": "kustomize.toolkit.fluxcd.io/v1", "kind": "Kustomization",
+        "metadata": {"name": "apps", "namespace": "flux-system"}, "spec": spec});
+    files.insert(APPLIER.to_owned(), applier);
 }
 
 /// The base has the keys that nobody removes, so an edit of one may need a new entry in a patch.

@@ -5,10 +5,12 @@ use std::sync::Arc;
 
 use kustomize::{PatchMode, WriteOptions};
 use manifests::TypeCatalog;
+use model::applications::Applications;
 use model::applier_build::{ApplierBuild, FileSelection, Naming, Overrides};
+use model::live_appliers::LiveAppliers;
 use model::{
     ApplierKind, ApplierOwner, Capture, ClaimKey, Collection, FolderPath, GitBranchKey, Namespace,
-    ObjectName, RepositoryUrl, Scope, Selector, ServedType, TargetKey,
+    ObjectName, RepositoryUrl, Scope, Selector, ServedType, Sharing, TargetKey,
 };
 use serde_json::{Value, json};
 use writer::applier::Coordination;
@@ -125,6 +127,37 @@ pub(crate) fn build(hidden: Option<(&str, &str)>) -> ApplierBuild {
         decryption: model::applier_build::Decryption::Unknown,
         git_credential: None,
     }
+}
+
+/// Gives the Kustomization these live patches and a parent, and lets edits go to its settings.
+pub(crate) fn share_with_parent(sharing: &mut Sharing, patches: Vec<Value>) {
+    let parent = ApplierOwner::Flux {
+        namespace: "flux-system".to_owned(),
+        name: "cluster".to_owned(),
+    };
+    let at = |path: &str| ApplierBuild {
+        path: FolderPath::new(path).unwrap(),
+        ..build(None)
+    };
+    let (mut own, mut of_parent) = (at(&format!("a/{NAMESPACE}")), at("a/cluster"));
+    (own.overrides.patches, of_parent.owner) = (patches, parent.clone());
+    sharing.builds = vec![own, of_parent];
+
+    let live = LiveAppliers {
+        builds: sharing.builds.clone(),
+        parents: [parent.clone()].into(),
+        parent_of: [(owner(), parent)].into(),
+        is_complete: true,
+        takes_all_routes: true,
+        ..LiveAppliers::default()
+    };
+    sharing.applications = Some(Arc::new(Applications {
+        target: Some(key()),
+        are_known: true,
+        namespaces: [(NAMESPACE.to_owned(), vec![owner()])].into(),
+        live: Some(Arc::new(live)),
+        ..Applications::default()
+    }));
 }
 
 pub(crate) fn claim() -> ClaimKey {

@@ -9,7 +9,7 @@ use std::num::NonZeroU32;
 use model::{CommitId, Signature};
 use repository::HistoryEnd;
 
-pub(super) use self::documents::{Changed, Origin, UnchangedFields};
+pub(super) use self::documents::{Origin, UnchangedFields};
 pub(super) use self::folders::FolderDiff;
 pub(super) use self::steps::ChangedObjects;
 use super::cycle_error::{from_remote, from_store, store_is_closed};

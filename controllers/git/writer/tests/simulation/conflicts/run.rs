@@ -18,7 +18,7 @@ use super::step::{
 };
 use crate::cluster::{STAMP, WatchEvent};
 use crate::journal::Disk;
-use crate::layout::Layout;
+use crate::layout::{Layout, patches};
 use crate::objects::{APP, WEB};
 use crate::simulation::{Setup, Simulation, author};
 use crate::{chart, target, watch};
@@ -76,6 +76,9 @@ impl Run {
         }
         let mut sim = Simulation::deployed(&objects, setup);
         sim.sharing.builds.extend(build);
+        if sim.setup.layout == Layout::Settings {
+            target::share_with_parent(&mut sim.sharing, patches(&sim.git.commits[0].files));
+        }
         sim.start();
         let mut run = Self {
             watched: sim.cluster.version,
@@ -336,6 +339,13 @@ impl Run {
         };
         let mut objects = self.sim.git.objects(commit);
         objects.extend(self.sim.cluster.state());
+        if self.sim.setup.layout == Layout::Settings {
+            let live = patches(&self.sim.git.commits[commit].files);
+            target::share_with_parent(&mut self.sim.sharing, live);
+            if self.checkpoint.is_none() {
+                self.sim.configure();
+            }
+        }
         self.sim.artifact = commit;
         self.sim.begin(commit);
         for name in objects.keys() {

@@ -202,6 +202,7 @@ fn play_table(ways: &[Way], keeps_live: bool) {
     for row in &rows {
         for (layout, way) in Layout::ALL
             .into_iter()
+            .chain([Layout::Settings])
             .flat_map(|layout| ways.iter().map(move |way| (layout, *way)))
         {
             let name = format!("{}/{layout:?}/{way:?}", row.name);
@@ -229,7 +230,13 @@ fn play_table(ways: &[Way], keeps_live: bool) {
 
 fn applies(row: &Row, layout: Layout, way: Way) -> bool {
     let is_chart_output = layout == Layout::Helm && [APP, WEB].contains(&row.object);
+    // The settings take only edits that a watch has seen, and hold no hidden value.
+    let fits_settings = [APP, WEB].contains(&row.object)
+        && !row.setup.has_pipeline
+        && row.setup.hidden.is_none()
+        && way != Way::Snapshot;
     !row.not_on.contains(&way)
+        && (layout != Layout::Settings || fits_settings)
         && (way != Way::UnavailableChart || is_chart_output)
         && !(row.setup.has_pipeline && layout == Layout::Helm)
         // A snapshot cannot tell this from a release whose upgrade is still to come, and reports it.

@@ -1,7 +1,8 @@
 //! Writes an edit that the files cannot take to the variables, images or patches of its applier.
 //!
-//! It runs after the plan, on the files with the plan's edits. Git's side of a conflict is the object as the applier
-//! deploys it with its document in those files, so a commit for another application is none.
+//! It runs after the plan, on the files with the plan's edits.
+
+mod conflicts;
 
 use std::sync::Arc;
 
@@ -10,12 +11,13 @@ use manifests::plan::wanted_whole;
 use manifests::{DecidedActions, Decision, FileContent, FileEdit, Outcome, Policy};
 use model::fields::diff_by_name;
 use model::{
-    CommitId, Edit, FieldPath, FileTree, IssueKind, Location, ReadError, Refusal, RefusalCode,
-    ResourceId, ServedType,
+    Edit, FieldPath, FileTree, IssueKind, Location, ReadError, Refusal, RefusalCode, ResourceId,
+    ServedType,
 };
 use routes::{Files, Route, Site, Stop, Wish};
 use serde_json::Value;
 
+use self::conflicts::{AtTip, Decided, Weighed, weigh};
 use crate::autoscalers::{Listed, has_count, replicas};
 use crate::doubts::refusal;
 use crate::parents::Parents;
@@ -62,12 +64,16 @@ pub(crate) fn plan(
             route: &route,
             tree: overlay.tree(),
             outcome,
+            decided: None,
         };
-        let routed = match router.route(&edit, secrets) {
-            Ok(routed) => routed,
-            Err(stop) => refused(edit.id(), stop, outcome)?,
-        };
-        record(routed, &edit, planner, outcome);
+        let (routed, decided) = (router.route(&edit, secrets), router.decided);
+        let routed = routed.or_else(|stop| refused(edit.id(), stop, outcome))?;
+        let mut rest = edit.changed_fields().unwrap_or_default().to_vec();
+        rest.retain(|it| decided.iter().all(|by| !by.skipped.contains(it)));
+        record(routed, &Arc::new(edit.only(rest)), planner, outcome);
+        if let Some(decided) = decided {
+            decided.record(edit.id(), outcome);
+        }
     }
     Ok(())
 }
@@ -121,6 +127,7 @@ struct Router<'r, 'p> {
     route: &'r Route,
     tree: FileTree<'r>,
     outcome: &'r Outcome,
+    decided: Option<Decided>,
 }
 
 impl Router<'_, '_> {
@@ -136,7 +143,7 @@ impl Router<'_, '_> {
             .helm
             .as_mut()
             .map(|it| Parents::new(&mut *it.program, live));
-        let Some((file, document)) = self
+        let Some((_, document)) = self
             .route
             .document(tree, parents.as_mut().map(|it| it as _))?
         else {
@@ -156,25 +163,40 @@ impl Router<'_, '_> {
             return Ok(Routed::Untouched);
         };
 
-        let (own, defaults) = (edit.clone(), self.policy.defaults.clone());
-        let make = move |rendered: &Value| {
-            let mut wanted = rendered.clone();
-            own.copy_changes(&mut wanted, &wanted_whole(rendered, &own, &defaults));
-            wanted
+        let maker = |edit: &Edit, defaults: &manifests::plan::Defaults| {
+            let (own, defaults) = (edit.clone(), defaults.clone());
+            move |rendered: &Value| {
+                let mut wanted = rendered.clone();
+                own.copy_changes(&mut wanted, &wanted_whole(rendered, &own, &defaults));
+                wanted
+            }
         };
-        let after = make(before);
+        let after = maker(&edit, &self.policy.defaults)(before);
         let mut open = diff_by_name(before, &after);
         open.retain(|it| differ(it, before, &after));
         if open.is_empty() {
             return Ok(Routed::Written(Files::new()));
         }
-        let is_git_ahead =
-            self.route.is_ahead(&document) || self.route.has_newer_variable(&document);
-        let unseen = &self.policy.unseen_commits;
-        let commit = unseen.last_changing(&edit, |changed| *changed == file);
-        if let Some(routed) = self.check_old_values(&edit, before, &open, is_git_ahead, commit) {
-            return Ok(routed);
-        }
+
+        let mut changed = edit.changed_fields().unwrap_or_default().to_vec();
+        changed.retain(|it| open.iter().any(|own| own.overlaps(it)));
+        let tip = AtTip {
+            tree,
+            readers: &self.policy.find_readers(tree, None)?,
+            deployed: before,
+        };
+        let edit = match weigh(self.planner, self.policy, &edit.only(changed), &tip) {
+            Ok(Weighed::Unknown) => return Ok(Routed::Untouched),
+            Ok(Weighed::NotFromGit(refusal)) => return Ok(Routed::Refused(refusal)),
+            Ok(Weighed::Decided(decided)) => self.decided.insert(decided).written.take(),
+            Err(helm::carrier::Stop::Read(error)) => return Err(error.into()),
+            Err(helm::carrier::Stop::Refused(failure)) => return Err(Stop::Waits(failure.message)),
+        };
+        let Some(edit) = edit else {
+            return Ok(Routed::Written(Files::new()));
+        };
+        let make = maker(&edit, &self.policy.defaults);
+        let after = make(before);
         if let Some(refusal) =
             secrets.refuse_change(self.planner, self.policy, &edit, [before, &after])?
         {
@@ -234,55 +256,6 @@ impl Router<'_, '_> {
         let is_autoscaled =
             Listed::default().targets(self.planner.cluster.as_deref_mut()?, edit)?;
         (!is_autoscaled).then(|| edit.map_object(|it| it.scaled_by_hand()))
-    }
-
-    /// Requires that Git deploys what the edit has replaced. Otherwise a commit is newer, or the value is not Git's.
-    fn check_old_values(
-        &self,
-        edit: &Edit,
-        deployed: &Value,
-        open: &[FieldPath],
-        is_git_ahead: bool,
-        unseen_commit: Option<&CommitId>,
-    ) -> Option<Routed> {
-        let changed = edit.changed_fields().unwrap_or_default().iter();
-        let changed = Vec::from_iter(changed.filter(|it| open.iter().any(|own| own.overlaps(it))));
-        if changed
-            .iter()
-            .any(|it| manifests::has_token_at(deployed, it))
-        {
-            return Some(Routed::Untouched);
-        }
-        // The old values of a comparison are those of the folder, without the applier's settings.
-        if self.policy.is_working_copy {
-            // A person reviews what a command writes.
-            return is_git_ahead.then_some(Routed::Untouched);
-        }
-        if !edit.is_watched() || !changed.iter().all(|it| edit.knows_old(it)) {
-            return Some(Routed::Untouched);
-        }
-
-        let old = wanted_whole(
-            deployed,
-            &edit.before().scaled_by_hand(),
-            &self.policy.defaults,
-        );
-        let field = changed.into_iter().find(|it| differ(it, deployed, &old))?;
-        let name = field.to_string();
-        if let Some(commit) = unseen_commit {
-            return Some(Routed::Refused(Refusal::yielded(edit.id(), &name, commit)));
-        }
-        let message = format!(
-            "the change of {} is not written, because Git deploys another value there than the edit has replaced",
-            name.trim_start_matches('.')
-        );
-        let remedy = "repeat the edit once the latest commit is deployed, if it is still wanted";
-        Some(Routed::Refused(refusal(
-            RefusalCode::SuppliedByApplier,
-            edit.id(),
-            &message,
-            remedy,
-        )))
     }
 }
 
