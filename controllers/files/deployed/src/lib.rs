@@ -22,11 +22,10 @@ pub mod spec;
 mod tests;
 
 pub use describe::{Deployment, FluxSource, Renderer};
-pub use expand::variables::with_spelled_variables;
 pub use expand::{ChartError, ChartRenderer, ChartRequest, generated_by, parameters_of};
 pub use generated::WRITTEN_BY_FLUX;
 pub use index::{Index, name_of};
-pub use output::{Output, Provenance};
+pub use output::{Change, Output, OutputObject, Provenance};
 pub use parent::{Given, GivenObject, Parent};
 pub use positions::Positions;
 pub use reach::{Entry, EntryPath, Reach};

@@ -65,6 +65,11 @@ impl Reads {
         Ok(Some((reads, changed)))
     }
 
+    /// Whether a path was accessed, existing or not.
+    pub fn has(&self, path: &RepoPath) -> bool {
+        self.0.contains_key(path)
+    }
+
     /// Returns every accessed path, including those that do not exist.
     pub fn paths(&self) -> impl Iterator<Item = &RepoPath> {
         self.0.keys()

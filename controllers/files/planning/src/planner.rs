@@ -1,18 +1,21 @@
-//! The sequence: select what may be written, plan, answer the questions, plan again.
+//! The sequence: select what may be written, ask each proposer, verify the files, and start again without what fails.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use manifests::plan::{report_reset_accounts, report_unknown_scaling};
-use manifests::{EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
+use helm::carrier::Settings;
+use manifests::plan::{ObjectDecision, Rejected, report_reset_accounts, report_unknown_scaling};
+use manifests::{Decision, EncryptionContext, Folder, Intent, Mode, Outcome, Policy};
 use model::{FileTree, ReadError};
+use routes::verify::{self, Goal, Proposal, Rejection};
 
 use crate::autoscalers;
 use crate::charts::{self, Helm, HelmReport, Live};
 use crate::compare::{History, Overwritten, keep_edits};
 use crate::doubts::{self, Doubt};
 use crate::guard::{SecretGuard, Withheld, leave_out};
+use crate::parents::Parents;
 use crate::questions::{Cluster, Inputs, Question};
 use crate::secrets::Secrets;
 use crate::{overrides, pause, references, removals, settings};
@@ -138,14 +141,44 @@ impl<'a> Planner<'a> {
     }
 
     fn plan_with<'p>(mut self, intents: &[Intent], policy: &'p Policy) -> Result<Plan<'p>, Error> {
+        let (mut plan, found) = self.propose(intents, policy)?;
+        let mut rejected = Rejected::default();
+        if !verify::reject(found, &mut plan.outcome, &mut rejected) {
+            return Ok(plan);
+        }
+
+        let mut narrowed = policy.clone();
+        loop {
+            narrowed.rejected.clone_from(&rejected);
+            let (mut plan, found) = self.propose(intents, &narrowed)?;
+            if !verify::reject(found, &mut plan.outcome, &mut rejected) {
+                let mut answered = plan.policy.into_owned();
+                answered.rejected = Rejected::default();
+                return Ok(Plan {
+                    outcome: plan.outcome,
+                    policy: Cow::Owned(answered),
+                    withheld: plan.withheld,
+                    helm: plan.helm,
+                });
+            }
+        }
+    }
+
+    /// Asks the proposers in their order: documents, the settings of appliers, charts. Returns their plan, and what the
+    /// render of its final files rejects.
+    fn propose<'p>(
+        &mut self,
+        intents: &[Intent],
+        policy: &'p Policy,
+    ) -> Result<(Plan<'p>, Vec<Rejection>), Error> {
         let mut inputs = Inputs {
             intents: Cow::Borrowed(intents),
             policy: Cow::Borrowed(policy),
             unlisted: Vec::new(),
             omitted_counts: BTreeMap::new(),
         };
-        let carried = pause::withhold_carried(&mut self, &mut inputs.intents, policy)?;
-        let chart_output = charts::take_out(&mut self, &mut inputs.intents, policy)?;
+        let carried = pause::withhold_carried(self, &mut inputs.intents, policy)?;
+        let chart_output = charts::take_out(self, &mut inputs.intents, policy)?;
         let affinities = &chart_output.new_objects.affinities;
         if !affinities.is_empty() {
             inputs
@@ -158,14 +191,15 @@ impl<'a> Planner<'a> {
         let trial = self.try_doubts(policy)?;
         let mut outcome = self.pass(&inputs)?;
         for question in Question::IN_ORDER {
-            if question.answer(&mut self, &outcome, &mut inputs)? {
+            if question.answer(self, &outcome, &mut inputs)? {
                 outcome = self.pass(&inputs)?;
             }
         }
-        let mut secrets = Secrets::new(&mut self, &inputs);
+        let mut secrets = Secrets::new(self, &inputs);
         let reports = self.withhold_writes(&mut secrets, &mut inputs, &mut outcome)?;
-        settings::plan(&mut self, &inputs, &mut secrets, &mut outcome)?;
-        autoscalers::report(&mut self, &mut inputs, &mut outcome)?;
+        let mut goal = Goal::of_plan(&inputs.intents, &outcome, policy);
+        settings::plan(self, &inputs, &mut secrets, (&mut outcome, &mut goal))?;
+        autoscalers::report(self, &mut inputs, &mut outcome)?;
         if let Some(trial) = trial.filter(|_| outcome.folder.is_accepted()) {
             doubts::report(&self.doubts, trial, &mut outcome);
         }
@@ -195,32 +229,66 @@ impl<'a> Planner<'a> {
         let settings = settings
             .or(self.helm.as_ref().map(|helm| helm.settings))
             .cloned();
-        let helm = charts::plan(&mut self, chart_output, policy, &mut outcome, &mut secrets)?;
-        if policy.is_owned() {
-            let readers = policy
-                .readers
-                .as_ref()
-                .filter(|_| policy.takes_all_routes());
-            let program = self.helm.as_mut().map(|it| &mut *it.program as _);
-            overrides::annotate(
-                self.folder,
-                self.tree,
-                readers,
-                program.zip(settings.as_ref()),
-                &mut outcome,
-            )?;
+        let (mut helm, writes) =
+            charts::plan(self, chart_output, policy, &mut outcome, &mut secrets)?;
+
+        report_rejected(&policy.rejected, &mut outcome);
+
+        let mut rejections = match policy.is_owned() {
+            true => self.finish_files((policy, settings.as_ref()), &goal, &mut outcome)?,
+            // A mirror has neither overrides nor an applier.
+            false => Vec::new(),
+        };
+        if let Some(settings) = &settings {
+            rejections.extend(writes.verify(self, &outcome, (policy, settings), &mut helm)?);
         }
-        references::warn_of_missing(&mut self, policy, &mut outcome)?;
-        secrets.mask(&mut self, (intents, policy), &mut outcome)?;
+
+        references::warn_of_missing(self, policy, &mut outcome)?;
+        secrets.mask(self, (intents, policy), &mut outcome)?;
         if let Some(guard) = self.guard {
             guard.redact(&mut outcome);
         }
-        Ok(Plan {
+        let plan = Plan {
             outcome,
             policy: inputs.policy,
             withheld,
             helm,
-        })
+        };
+        Ok((plan, rejections))
+    }
+
+    /// Writes into the comment of each override what it hides, and verifies the files that result.
+    fn finish_files(
+        &mut self,
+        (policy, settings): (&Policy, Option<&Settings>),
+        goal: &Goal,
+        outcome: &mut Outcome,
+    ) -> Result<Vec<Rejection>, ReadError> {
+        let proven = outcome.contents();
+        let readers = policy
+            .readers
+            .as_ref()
+            .filter(|_| policy.takes_all_routes());
+        let program = self.helm.as_mut().map(|it| &mut *it.program as _);
+        overrides::annotate(
+            self.folder,
+            self.tree,
+            readers,
+            program.zip(settings),
+            outcome,
+        )?;
+
+        let proposal = Proposal {
+            files: &outcome.contents(),
+            proven: &proven,
+            allows: &|_| false,
+        };
+        let mut parents = self
+            .helm
+            .as_mut()
+            .map(|it| Parents::new(&mut *it.program, self.live));
+        let parents = parents.as_mut().map(|it| it as _);
+        verify::in_folder((self.folder, self.tree, policy), parents, goal, proposal)
     }
 
     /// Takes the objects and fields that must not be written out of the intents. Also returns the commits that edits overwrite.
@@ -311,5 +379,17 @@ impl<'a> Planner<'a> {
             mode,
             encryption,
         )
+    }
+}
+
+/// Refuses the rejected objects that no intent names, such as the chart output of a snapshot.
+fn report_rejected(rejected: &Rejected, outcome: &mut Outcome) {
+    for (id, refusal) in &rejected.objects {
+        if let Err(at) = outcome.decisions.binary_search_by(|one| one.id.cmp(id)) {
+            let (id, decision) = (id.clone(), Decision::refused(refusal.clone()));
+            outcome
+                .decisions
+                .insert(at, ObjectDecision { id, decision });
+        }
     }
 }

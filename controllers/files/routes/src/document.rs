@@ -1,6 +1,4 @@
 //! Writes a change of an applier's document to the files of its parent.
-//!
-//! Exactly that document may change, in this parent and in every other that reads the file.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +9,10 @@ use serde_json::Value;
 use crate::guess::{Guess, Subject};
 use crate::path::{Change, Step, changes, get, set};
 use crate::route::normalize;
-use crate::search::{Producer, Rendered, search};
+use crate::search::{Lines, search};
 use crate::source::Source;
-use crate::text::text_of;
-use crate::{Files, Helm, Obstacle, Route, Site, Stop, lend};
+use crate::verify::lines::Parents;
+use crate::{Files, Helm, Route, Site, Stop, lend};
 
 /// The parts of a source or a Kustomization that an edit may change.
 const SETTINGS: [&[&str]; 8] = [
@@ -39,16 +37,20 @@ pub struct Declaration {
     pub is_generated: bool,
     /// The files that its document depends on.
     pub inputs: BTreeSet<RepoPath>,
-    given: Given,
-    position: usize,
+    pub(crate) given: Given,
+    pub(crate) position: usize,
     /// The values that are left out of `document`.
-    private: Vec<Vec<Step>>,
+    pub(crate) private: Vec<Vec<Step>>,
 }
 
 impl Declaration {
     /// Returns the document with what the live inline values of the parent give.
     pub fn whole(&self) -> &Value {
-        &self.given.objects[self.position].value
+        &self.child().value
+    }
+
+    pub(crate) fn child(&self) -> &GivenObject {
+        &self.given.objects[self.position]
     }
 }
 
@@ -132,7 +134,12 @@ impl Route {
             .filter(|it| *it != name_of(&self.child))
             .map(str::to_owned)
             .collect();
-        let mut producer = ParentOf {
+        let lines = ParentOf {
+            route: self,
+            site,
+            declared,
+        };
+        let mut parents = Parents {
             route: self,
             site,
             helm,
@@ -140,7 +147,9 @@ impl Route {
             changes: &all,
         };
         search(
-            &mut producer,
+            (&lines, &mut |goal, file, after| {
+                parents.verify(goal, file, after)
+            }),
             site.tree,
             [&declared.document, &wanted],
             &siblings,
@@ -229,7 +238,7 @@ fn private_settings(with: &Value, without: &Value) -> Vec<Vec<Step>> {
     paths
 }
 
-fn without(document: &Value, paths: &[Vec<Step>]) -> Value {
+pub(crate) fn without(document: &Value, paths: &[Vec<Step>]) -> Value {
     let mut document = document.clone();
     for path in paths.iter().rev() {
         match path.split_last() {
@@ -247,81 +256,16 @@ fn without(document: &Value, paths: &[Vec<Step>]) -> Value {
     document
 }
 
-/// Renders the document of one child.
-struct ParentOf<'a, 'h> {
+/// The files that give one child its document.
+struct ParentOf<'a> {
     route: &'a Route,
     site: Site<'a>,
-    helm: Helm<'a, 'h>,
     declared: &'a Declaration,
-    changes: &'a [Change],
 }
 
-impl ParentOf<'_, '_> {
-    fn child(&self) -> &GivenObject {
-        &self.declared.given.objects[self.declared.position]
-    }
-
-    /// Takes back the annotations that only repeat a changed value, such as the tag for a dashboard.
-    fn without_echoes(&self, mut document: Value) -> Value {
-        let before = &self.child().value;
-        let replaced = self
-            .changes
-            .iter()
-            .filter_map(|it| text_of(it.old.as_ref()?).zip(text_of(it.new.as_ref()?)));
-        let replaced = Vec::from_iter(replaced);
-        for change in changes(before, &document) {
-            let keys = Vec::from_iter(change.keys());
-            let texts = [&change.old, &change.new].map(|it| it.as_ref().and_then(Value::as_str));
-            if let (["metadata", "annotations", key], [Some(was), Some(is)]) = (&keys[..], texts)
-                && !key.contains("argoproj.io")
-                && !key.contains("fluxcd.io")
-                && replaced
-                    .iter()
-                    .any(|(old, new)| was.replace(old, new) == is)
-            {
-                set(&mut document, &change.path, change.old.as_ref());
-            }
-        }
-        document
-    }
-
-    /// Whether anything else than the child has changed. Its set may, as far as that only generates.
-    fn changes_others(&self, given: &Given) -> bool {
-        let (before, own_set) = (&self.declared.given.objects, self.child().set);
-        let is_same = |(at, (old, new)): (usize, (&GivenObject, &GivenObject))| {
-            let only_generates = |it: &Change| {
-                let keys = Vec::from_iter(it.keys().take(2));
-                matches!(
-                    keys[..],
-                    ["spec", "generators" | "template" | "inputs" | "resources"]
-                )
-            };
-            at == self.declared.position
-                || old.value == new.value
-                || (Some(at) == own_set
-                    && !new.is_inexact
-                    && changes(&old.value, &new.value).iter().all(only_generates))
-        };
-        before.len() != given.objects.len()
-            || !before.iter().zip(&given.objects).enumerate().all(is_same)
-    }
-
-    /// Returns `None` if it cannot be rendered.
-    fn try_render(
-        &mut self,
-        parent: &deployed::Parent,
-        tree: FileTree<'_>,
-    ) -> Result<Option<Given>, Stop> {
-        match self.route.render(parent, tree, lend(&mut self.helm)) {
-            Err(Stop::Refused(_)) => Ok(None),
-            rendered => rendered.map(Some),
-        }
-    }
-}
-
-impl Producer for ParentOf<'_, '_> {
+impl Lines for ParentOf<'_> {
     fn sources(&self, tree: FileTree<'_>, subject: &Subject<'_>) -> Result<Vec<Source>, Stop> {
-        let (chart, child) = (self.route.parent.chart(), self.child());
+        let (chart, child) = (self.route.parent.chart(), self.declared.child());
         let values_files = self.route.parent.values_files();
         let mut sources = Vec::new();
         for file in &self.declared.inputs {
@@ -350,55 +294,6 @@ impl Producer for ParentOf<'_, '_> {
             );
         }
         Ok(sources)
-    }
-
-    fn render(&mut self, tree: FileTree<'_>) -> Result<Option<Rendered>, Stop> {
-        let Some(given) = self.try_render(&self.route.parent, tree)? else {
-            return Ok(None);
-        };
-        let Some(position) = given.position(&self.route.child) else {
-            return Ok(None);
-        };
-        let (before, document) = (&self.child().value, &given.objects[position].value);
-        let private = &self.declared.private;
-        let changes_private = private
-            .iter()
-            .any(|it| get(before, it) != get(document, it));
-        Ok(Some(Rendered {
-            changes_others: changes_private
-                || position != self.declared.position
-                || self.changes_others(&given),
-            document: without(&self.without_echoes(document.clone()), private),
-        }))
-    }
-
-    fn obstacle(&mut self, file: &RepoPath, after: FileTree<'_>) -> Result<Option<Obstacle>, Stop> {
-        if let Some(obstacle) = self.site.obstacle_to(file) {
-            return Ok(Some(obstacle));
-        }
-        let own = (&self.route.parent, &self.declared.given);
-        let others = match self.site.readers.others_of_input(own, file) {
-            Ok(others) => others,
-            Err(obstacle) => return Ok(Some(obstacle.into())),
-        };
-        for (other, obstacle) in others {
-            // A chart that reads the file of one environment by its name is not followed.
-            if self.route.parent.values_files().contains(file)
-                && !other.values_files().contains(file)
-                && file.file_name() != "values.yaml"
-            {
-                continue;
-            }
-            let before = self.try_render(&other, self.site.tree)?;
-            let after = self.try_render(&other, after)?;
-            if before
-                .zip(after)
-                .is_none_or(|(old, new)| old.objects != new.objects)
-            {
-                return Ok(Some(obstacle.into()));
-            }
-        }
-        Ok(None)
     }
 
     /// A value of the chart's defaults, or of a lower file that others read, goes to this environment's file.

@@ -1,9 +1,10 @@
-//! Writes an edit where no document, overlay or values file can take it. Pure: the caller runs Helm.
+//! Writes an edit where no document, overlay or values file can take it, and [`verify`]s every write. Pure: the caller
+//! runs Helm.
 //!
-//! One rule serves every place: guess a line, render again, and accept the guess if exactly the edit results.
+//! One rule serves every place: propose a line, render again, and accept the proposal if exactly the edit results.
 //!
 //! - `path` compares documents, `source` reads and edits a file, and `guess` proposes lines, with [`text`].
-//! - `search` tries them against a render. `evaluated` keeps an editor's text from being run.
+//! - `search` takes the first that verifies. `evaluated` keeps an editor's text from being run.
 //! - `route` leads from an applier to its parent, and `document` writes a change of its document there.
 //! - `settings` turns the edit of an object into such a change, with `images` and `patches`.
 //! - `template` edits the literal text of a chart, and `post_renderers` patches its output.
@@ -24,6 +25,7 @@ mod template;
 #[cfg(test)]
 mod tests;
 pub mod text;
+pub mod verify;
 
 use std::collections::BTreeMap;
 
@@ -36,7 +38,6 @@ pub use evaluated::has_new_action;
 pub use patches::is_own_patch;
 pub use post_renderers::PostRenderers;
 pub use route::Route;
-pub use settings::{Deployed, DeployedObject, Wish};
 pub use template::{RenderChart, write_template};
 
 const BY_HAND: &str = "make the change in Git";

@@ -51,6 +51,11 @@ impl PostRenderers {
         }
     }
 
+    /// Whether both differ only in comments.
+    pub fn say_the_same(&self, other: &Self) -> bool {
+        crate::verify::says_the_same(&self.0.clone().into(), &other.0.clone().into())
+    }
+
     /// Returns the `kustomize` of each.
     pub fn settings(&self) -> impl Iterator<Item = &Value> {
         self.0.iter().map(|it| &it["kustomize"])

@@ -1,4 +1,4 @@
-//! Tries guesses against a render, for one changed value after the other.
+//! Takes the first guess that verifies, for one changed value after the other.
 
 use std::collections::BTreeSet;
 
@@ -9,6 +9,7 @@ use serde_json::Value;
 use crate::guess::{Guess, Subject};
 use crate::path::{Change, changes};
 use crate::source::Source;
+use crate::verify::lines::{LineGoal, Verdict, Verify};
 use crate::{Files, Obstacle, Stop, evaluated};
 
 /// How many guesses of each kind are rendered for one value.
@@ -16,16 +17,10 @@ const MAX_TRIALS: usize = 3;
 /// How many values one edit may change.
 const MAX_CHANGES: usize = 20;
 
-/// What renders a document from files.
-pub(crate) trait Producer {
+/// Where the lines of a document may be.
+pub(crate) trait Lines {
     /// Returns the files that may have the line.
     fn sources(&self, tree: FileTree<'_>, subject: &Subject<'_>) -> Result<Vec<Source>, Stop>;
-
-    /// Returns `None` if these files give no such document.
-    fn render(&mut self, tree: FileTree<'_>) -> Result<Option<Rendered>, Stop>;
-
-    /// Returns why a change of a file is not allowed, although it renders as it should.
-    fn obstacle(&mut self, file: &RepoPath, after: FileTree<'_>) -> Result<Option<Obstacle>, Stop>;
 
     /// Returns the guess that would override another, in a file that fewer deployments read.
     fn override_of(&self, _guess: &Guess, _sources: &[Source]) -> Option<Guess> {
@@ -38,15 +33,9 @@ pub(crate) trait Producer {
     }
 }
 
-pub(crate) struct Rendered {
-    pub(crate) document: Value,
-    /// Whether another document has changed too.
-    pub(crate) changes_others: bool,
-}
-
-/// Returns the files with which the producer renders `after` in place of `before`, and nothing else changes.
+/// Returns the files that render `after` in place of `before`, and change nothing else.
 pub(crate) fn search(
-    producer: &mut dyn Producer,
+    (lines, verify): (&dyn Lines, &mut Verify<'_>),
     tree: FileTree<'_>,
     [before, after]: [&Value; 2],
     siblings: &BTreeSet<String>,
@@ -75,25 +64,28 @@ pub(crate) fn search(
             return Ok(files);
         };
         let overlay = Overlay::new(tree, &files);
-        let step = Step {
+        let mut step = Step {
             tree: overlay.tree(),
-            change,
-            open: &open,
-            wanted: after,
+            goal: LineGoal {
+                change,
+                open: &open,
+                wanted: after,
+            },
+            lines,
+            verify,
         };
-        let (file, content, document) = step.find(producer, &Subject::new(&current, siblings))?;
+        let (file, content, document) = step.find(&Subject::new(&current, siblings))?;
         files.insert(file, Some(content));
         current = document;
     }
 }
 
 /// The search for one value.
-struct Step<'a> {
+struct Step<'a, 'v> {
     tree: FileTree<'a>,
-    change: &'a Change,
-    /// All changes that are still to be made.
-    open: &'a [Change],
-    wanted: &'a Value,
+    goal: LineGoal<'a>,
+    lines: &'a dyn Lines,
+    verify: &'a mut Verify<'v>,
 }
 
 /// A file, its new content, and the document that it gives.
@@ -106,10 +98,10 @@ enum Trial {
     Missed,
 }
 
-impl Step<'_> {
-    fn find(&self, producer: &mut dyn Producer, subject: &Subject<'_>) -> Result<Found, Stop> {
-        let sources = producer.sources(self.tree, subject)?;
-        let guesses = subject.guesses(&sources, self.change);
+impl Step<'_, '_> {
+    fn find(&mut self, subject: &Subject<'_>) -> Result<Found, Stop> {
+        let sources = self.lines.sources(self.tree, subject)?;
+        let guesses = subject.guesses(&sources, self.goal.change);
         let (mut tried, mut blocked) = (Vec::new(), None);
 
         for kind in [guesses.lines, guesses.maps] {
@@ -124,14 +116,14 @@ impl Step<'_> {
                 if blocked.is_some() && sources[guess.source].is_template {
                     continue;
                 }
-                let own = producer.override_of(&guess, &sources);
+                let own = self.lines.override_of(&guess, &sources);
                 let guess = own.unwrap_or(guess);
                 // An override goes if the line below it has the wanted value. Otherwise it would hide the next release.
                 let is_override = guess.new.is_some()
                     && sources[guess.source].is_own(guess.document, &guess.path);
                 let removal = is_override.then(|| guess.as_removal());
                 for guess in removal.iter().chain([&guess]) {
-                    match self.trial(producer, &sources[guess.source], guess, &mut tried)? {
+                    match self.trial(&sources[guess.source], guess, &mut tried)? {
                         Trial::Found(found) => return Ok(found),
                         Trial::Blocked(obstacle) => drop(blocked.get_or_insert(obstacle)),
                         Trial::Missed => {}
@@ -140,21 +132,20 @@ impl Step<'_> {
             }
         }
         let missing = || {
-            let key = self.change.keys().last().unwrap_or_default();
+            let key = self.goal.change.keys().last().unwrap_or_default();
             Obstacle::new(format!("no line was found that sets {key} for it alone"))
         };
         Err(Stop::Refused(blocked.unwrap_or_else(missing)))
     }
 
     fn trial(
-        &self,
-        producer: &mut dyn Producer,
+        &mut self,
         source: &Source,
         guess: &Guess,
         tried: &mut Vec<(RepoPath, Vec<u8>)>,
     ) -> Result<Trial, Stop> {
         let (file, place) = (&source.file, (guess.document, &guess.path[..]));
-        let content = source.edit(place, guess.new.as_ref(), producer.marks_keys_in(file));
+        let content = source.edit(place, guess.new.as_ref(), self.lines.marks_keys_in(file));
         let Some(content) =
             content.filter(|it| !tried.iter().any(|known| (&known.0, &known.1) == (file, it)))
         else {
@@ -166,35 +157,26 @@ impl Step<'_> {
             self.tree,
             &Files::from([(file.clone(), Some(content.clone()))]),
         );
-        let rendered = producer.render(after.tree())?;
-        let Some(rendered) = rendered.filter(|it| self.change.is_made_in(&it.document)) else {
-            return Ok(Trial::Missed);
-        };
-        let mut left = changes(&rendered.document, self.wanted).into_iter();
-        let obstacle = if rendered.changes_others {
-            Some(Obstacle::new(format!(
-                "{file} sets it in a line that something else depends on too"
-            )))
-        } else if left.any(|it| !self.open.contains(&it)) {
-            Some(Obstacle::new(format!(
-                "{file} sets it in a line that also gives another value"
-            )))
-        } else {
-            producer.obstacle(file, after.tree())?
-        };
-        Ok(match obstacle {
-            None => Trial::Found((file.clone(), content, rendered.document)),
-            Some(obstacle) => Trial::Blocked(Obstacle {
+        Ok(match (self.verify)(&self.goal, file, after.tree())? {
+            Verdict::Verified(document) => Trial::Found((file.clone(), content, document)),
+            Verdict::Blocked(obstacle) => Trial::Blocked(Obstacle {
                 file: Some(file.clone()),
                 line: source.line(guess.document, &guess.path),
                 ..obstacle
             }),
+            Verdict::Missed => Trial::Missed,
         })
     }
 
     fn is_image(&self) -> bool {
-        let key = self.change.keys().last().unwrap_or_default().to_lowercase();
-        self.change.old.is_some()
+        let key = self
+            .goal
+            .change
+            .keys()
+            .last()
+            .unwrap_or_default()
+            .to_lowercase();
+        self.goal.change.old.is_some()
             && ["image", "tag", "digest", "version"]
                 .iter()
                 .any(|it| key.ends_with(it))

@@ -4,83 +4,26 @@ use std::sync::Arc;
 
 use deployed::spec::argocd::Application;
 use deployed::spec::flux::Kustomization;
-use deployed::{Output, Reach, read_text, with_spelled_variables};
+use deployed::{Change, Output, OutputObject, Reach, read_text};
 use kustomize::change::Normalizer;
 use kustomize::overlay::Overlay;
-use kustomize::{Cache, ImageReference, order};
+use kustomize::{Cache, ImageReference};
 use manifests::has_token_at;
 use model::applier_build::Overrides;
-use model::fields::{copy_fields, diff_by_name};
-use model::{ApplierBuild, ApplierOwner, FieldPath, FileTree, ReadError, RepoPath};
+use model::fields::copy_fields;
+use model::{ApplierBuild, ApplierOwner, FieldPath, FileTree, ReadError};
 use serde_json::Value;
 
 use crate::images::{Images, Notation, mark_entry};
 use crate::patches::with_patch;
 use crate::path::{Step, below, changes, get, set};
 use crate::text::{carry, text_of};
+use crate::verify::ObjectEdit;
+use crate::verify::settings::{Verdict, verify};
 use crate::{Files, Helm, Route, Site, Stop, evaluated, lend};
 
 /// How many variables are tried for one field.
 const MAX_VARIABLES: usize = 6;
-
-/// What an applier deploys with the settings of a document. Not `Debug`, because it may have passwords.
-pub struct Deployed {
-    pub objects: Vec<DeployedObject>,
-    inputs: Vec<RepoPath>,
-    has_unread_input: bool,
-}
-
-#[derive(Clone)]
-pub struct DeployedObject {
-    /// With the variables that the applier's document spells out.
-    pub value: Value,
-    /// With all of its tokens.
-    written: Value,
-    /// The name in its document.
-    first_name: String,
-}
-
-/// Makes an edit in any render of its object.
-type Edit = Arc<dyn Fn(&Value) -> Value + Send + Sync>;
-
-/// The edit of one deployed object.
-pub struct Wish<'a> {
-    pub kind: &'a str,
-    pub namespace: Option<&'a str>,
-    pub name: &'a str,
-    pub edit: Edit,
-    /// Whether a field may get a new override, as opposed to a change of a line that sets it.
-    pub may_override: &'a dyn Fn(&FieldPath) -> bool,
-    /// Whether another object may change in this way too.
-    pub accepts: &'a mut dyn FnMut(&Value, &Value) -> bool,
-}
-
-impl Deployed {
-    /// Returns the only object of a kind and a name.
-    pub fn find(&self, kind: &str, namespace: Option<&str>, name: &str) -> Option<&DeployedObject> {
-        self.position(kind, namespace, name)
-            .map(|at| &self.objects[at])
-    }
-
-    fn position(&self, kind: &str, namespace: Option<&str>, name: &str) -> Option<usize> {
-        let is_it = |object: &Value| {
-            let metadata = &object["metadata"];
-            object["kind"] == kind
-                && metadata["name"] == name
-                // Argo CD fills in the namespace of its destination.
-                && namespace.is_none_or(|it| metadata.get("namespace").is_none_or(|own| own == it))
-        };
-        let mut found = (0..self.objects.len()).filter(|at| is_it(&self.objects[*at].value));
-        found.next().filter(|_| found.next().is_none())
-    }
-}
-
-impl DeployedObject {
-    /// Whether a field has a variable, known or not.
-    pub fn has_token_at(&self, field: &FieldPath) -> bool {
-        has_token_at(&self.written, field)
-    }
-}
 
 impl Route {
     /// Returns the path of the map with `patches` and `images` in the child's document, and what they set.
@@ -111,12 +54,6 @@ impl Route {
         })
     }
 
-    /// Whether the live applier has other patches or images than a document.
-    pub fn is_ahead(&self, document: &Value) -> bool {
-        let both = self.settings_in(document).zip(self.build.as_ref());
-        both.is_some_and(|((_, declared), live)| !declared.builds_like(&live.overrides))
-    }
-
     /// Returns the entries of a document's `patches`.
     pub fn patches_in(&self, document: &Value) -> Vec<Value> {
         self.settings_in(document)
@@ -124,7 +61,7 @@ impl Route {
             .unwrap_or_default()
     }
 
-    /// Builds the child with the patches and images of a document, or without any. Variables stay as tokens.
+    /// Builds the child with the settings of a document, or without any.
     ///
     /// # Errors
     /// Fails if a file cannot be read.
@@ -133,13 +70,15 @@ impl Route {
         tree: FileTree<'_>,
         document: Option<&Value>,
     ) -> Result<Option<Output>, ReadError> {
-        let overrides = document.map_or(Some(Overrides::default()), |it| {
-            Some(self.settings_in(it)?.1)
-        });
-        let Some((mut build, overrides)) = self.build.clone().zip(overrides) else {
+        let bare = || {
+            Some(ApplierBuild {
+                overrides: Overrides::default(),
+                ..self.build.clone()?
+            })
+        };
+        let Some(build) = document.map_or_else(bare, |it| self.build_in(it)) else {
             return Ok(None);
         };
-        build.overrides = overrides;
         let reach = Reach::of(tree, build, &mut Cache::default())?;
         // Argo CD reads a directory in another way once it has kustomize options.
         let takes_settings =
@@ -148,32 +87,9 @@ impl Route {
             .with_child_cache(|cache| takes_settings.then(|| reach.render_whole(tree, cache))?))
     }
 
-    /// Like [`output`](Self::output), with the variables that the document spells out.
+    /// Returns the files with which the child deploys an edited object, and changes only what `allows` says besides.
     ///
-    /// # Errors
-    /// Fails if a file cannot be read.
-    pub fn deploy(
-        &self,
-        tree: FileTree<'_>,
-        document: Option<&Value>,
-    ) -> Result<Option<Deployed>, ReadError> {
-        Ok(self.output(tree, document)?.map(|output| {
-            let objects = output
-                .objects()
-                .map(|(provenance, written)| DeployedObject {
-                    value: with_spelled_variables(&written, document.unwrap_or(&Value::Null)),
-                    first_name: provenance.map(|it| it.name).unwrap_or_default(),
-                    written,
-                });
-            Deployed {
-                objects: objects.collect(),
-                has_unread_input: output.has_unread_input(),
-                inputs: output.into_render().files,
-            }
-        }))
-    }
-
-    /// Returns the files with which the child deploys an edited object, and nothing else changes.
+    /// `may_override` says whether a field may get a new override, as opposed to a change of a line that sets it.
     ///
     /// # Errors
     /// Fails with the reason if there are none that may be written.
@@ -181,19 +97,18 @@ impl Route {
         &self,
         site: Site<'_>,
         mut helm: Helm<'_, '_>,
-        wish: Wish<'_>,
+        (edit, may_override): (&ObjectEdit, &dyn Fn(&FieldPath) -> bool),
+        allows: &mut dyn FnMut(&Change) -> bool,
     ) -> Result<Files, Stop> {
         let unknown = || Stop::refused("Git does not give the document of its applier");
         let declared = self
             .declaration(site.tree, lend(&mut helm))?
             .ok_or_else(unknown)?;
         let (settings, _) = self.settings_in(&declared.document).ok_or_else(unknown)?;
-        let deployed = self
-            .deploy(site.tree, Some(&declared.document))?
+        let output = self
+            .output(site.tree, Some(&declared.document))?
             .ok_or_else(unknown)?;
-        let position = deployed
-            .position(wish.kind, wish.namespace, wish.name)
-            .ok_or_else(unknown)?;
+        let object = edit.find_in(&output).ok_or_else(unknown)?;
 
         let mut search = Search {
             route: self,
@@ -201,9 +116,11 @@ impl Route {
             text: read_text(site.tree, &declared.file)?.unwrap_or_default(),
             document: declared.document.clone(),
             settings,
-            deployed,
-            position,
-            wish,
+            output,
+            object,
+            edit,
+            may_override,
+            allows,
             new_images: Vec::new(),
             is_generated: declared.is_generated,
         };
@@ -237,55 +154,32 @@ struct Search<'a, 'w> {
     text: String,
     document: Value,
     settings: Vec<Step>,
-    deployed: Deployed,
-    /// That of the edited object.
-    position: usize,
-    wish: Wish<'w>,
+    /// What the applier deploys with that document, and the edited object in it.
+    output: Output,
+    object: OutputObject,
+    edit: &'a ObjectEdit,
+    may_override: &'a dyn Fn(&FieldPath) -> bool,
+    allows: &'a mut (dyn FnMut(&Change) -> bool + 'w),
     /// The images that have got an entry.
     new_images: Vec<String>,
     /// Whether a chart or a set gives the document. Nothing would end an override there.
     is_generated: bool,
 }
 
-/// What another document does.
-#[derive(PartialEq)]
-enum Tried {
-    Taken,
-    /// It gives the edit, and more.
-    ChangesMore,
-    Missed,
-}
-
 impl Search<'_, '_> {
-    fn object(&self) -> &DeployedObject {
-        &self.deployed.objects[self.position]
-    }
-
-    /// Returns the fields that a render of the object lacks.
-    fn open_in(&self, rendered: &Value) -> Vec<FieldPath> {
-        let mut wanted = (self.wish.edit)(rendered);
-        order::keep_order(rendered, &mut wanted);
-        let mut fields = diff_by_name(rendered, &wanted);
-        fields.retain(|it| match (it.get(rendered), it.get(&wanted)) {
-            (Some(one), Some(other)) => !yaml::same(one, other),
-            (one, other) => one.is_some() != other.is_some(),
-        });
-        fields
-    }
-
     fn run(&mut self) -> Result<(), Stop> {
-        let before = self.object().value.clone();
-        let wanted = (self.wish.edit)(&before);
+        let before = self.object.value.clone();
+        let wanted = (self.edit.apply)(&before);
         if evaluated::has_new_action(&before, &wanted) {
             return Err(Stop::refused(evaluated::REASON));
         }
 
-        for field in self.open_in(&before) {
-            if !self.open_in(&self.object().value).contains(&field) {
+        for field in self.edit.open_in(&before) {
+            if !self.edit.open_in(&self.object.value).contains(&field) {
                 continue;
             }
             let [old, new] = [&before, &wanted].map(|it| field.get(it).unwrap_or(&Value::Null));
-            if self.object().has_token_at(&field) {
+            if has_token_at(&self.object.written, &field) {
                 self.set_variable(&field, old, new)?;
             } else if let (Some("image"), Some(old), Some(new)) =
                 (field.key(), old.as_str(), new.as_str())
@@ -295,46 +189,25 @@ impl Search<'_, '_> {
                 self.set_count(&field, new)?;
             }
         }
-        let open = self.open_in(&self.object().value);
+        let open = self.edit.open_in(&self.object.value);
         match open.is_empty() {
             true => Ok(()),
             false => self.set_patch(open),
         }
     }
 
-    /// Takes a document if it gives these fields, and changes nothing that is not wanted.
-    fn attempt(&mut self, document: Value, fields: &[FieldPath]) -> Result<Tried, Stop> {
-        let after = self.route.deploy(self.site.tree, Some(&document))?;
-        let Some(after) = after.filter(|it| it.objects.len() == self.deployed.objects.len()) else {
-            return Ok(Tried::Missed);
+    /// Takes a document if it verifies for these fields.
+    fn propose(&mut self, document: Value, fields: &[FieldPath]) -> Result<Verdict, Stop> {
+        let output = self.route.output(self.site.tree, Some(&document))?;
+        let object = output.as_ref().and_then(|it| self.edit.find_in(it));
+        let Some((output, object)) = output.zip(object) else {
+            return Ok(Verdict::Missed);
         };
-        let (old, new) = (&self.object().value, &after.objects[self.position].value);
-        let (was_open, is_open) = (self.open_in(old), self.open_in(new));
-        if is_open
-            .iter()
-            .any(|it| fields.iter().any(|field| field.overlaps(it)))
-        {
-            return Ok(Tried::Missed);
+        let verdict = verify((self.edit, fields), [&self.output, &output], self.allows);
+        if verdict == Verdict::Verified {
+            (self.document, self.output, self.object) = (document, output, object);
         }
-
-        // Only the edited fields of the object may change, apart from the order of a list that has none.
-        let mut rest = new.clone();
-        order::keep_order(old, &mut rest);
-        let changed = diff_by_name(old, &rest);
-        let is_edited = |it: &FieldPath| {
-            was_open.iter().any(|own| own.overlaps(it))
-                && !is_open.iter().any(|open| open.overlaps(it))
-        };
-        let is_exact = changed.iter().all(is_edited);
-
-        let pairs = self.deployed.objects.iter().zip(&after.objects).enumerate();
-        for (at, (old, new)) in pairs.filter(|(_, (old, new))| old.value != new.value) {
-            if !((at == self.position && is_exact) || (self.wish.accepts)(&old.value, &new.value)) {
-                return Ok(Tried::ChangesMore);
-            }
-        }
-        (self.document, self.deployed) = (document, after);
-        Ok(Tried::Taken)
+        Ok(verdict)
     }
 
     fn list(&self, key: &str) -> Vec<Value> {
@@ -365,7 +238,7 @@ impl Search<'_, '_> {
 
     fn set_variable(&mut self, field: &FieldPath, old: &Value, new: &Value) -> Result<(), Stop> {
         let written = field
-            .get(&self.object().written)
+            .get(&self.object.written)
             .map(Value::to_string)
             .unwrap_or_default();
         let variables = self.document["spec"]["postBuild"]["substitute"]
@@ -389,17 +262,17 @@ impl Search<'_, '_> {
         for (name, value) in guesses.take(MAX_VARIABLES) {
             if !evaluated::is_plain_variable(&value) {
                 reason = format!("the variable {name} takes only letters, digits and ._:/@+-");
-            } else if self.deployed.has_unread_input {
+            } else if self.output.has_unread_input() {
                 reason = format!("an encrypted or remote file may use the variable {name} too");
             } else {
                 let mut document = self.document.clone();
                 document["spec"]["postBuild"]["substitute"][name] = value.into();
-                match self.attempt(document, std::slice::from_ref(field))? {
-                    Tried::Taken => return Ok(()),
-                    Tried::ChangesMore => {
+                match self.propose(document, std::slice::from_ref(field))? {
+                    Verdict::Verified => return Ok(()),
+                    Verdict::ChangesMore => {
                         reason = format!("the variable {name} also sets another field");
                     }
-                    Tried::Missed => {
+                    Verdict::Missed => {
                         reason =
                             format!("Flux would not read that value of {name} as the same text");
                     }
@@ -423,7 +296,7 @@ impl Search<'_, '_> {
             new: ImageReference::read(new),
         };
         if let Some(without) = images.without_own(&self.text)
-            && self.attempt(self.with_list("images", &without), fields)? == Tried::Taken
+            && self.propose(self.with_list("images", &without), fields)? == Verdict::Verified
         {
             return Ok(());
         }
@@ -447,20 +320,20 @@ impl Search<'_, '_> {
             && (is_only_renamed
                 || self.is_generated
                 || patches.contains(old)
-                || !(self.wish.may_override)(field))
+                || !(self.may_override)(field))
         {
             return Ok(());
         }
-        match self.attempt(self.with_list("images", &images.edited()), fields)? {
-            Tried::Taken => self
+        match self.propose(self.with_list("images", &images.edited()), fields)? {
+            Verdict::Verified => self
                 .new_images
                 .extend((!has_entry).then_some(images.old.name)),
-            Tried::ChangesMore if has_entry => {
+            Verdict::ChangesMore if has_entry => {
                 return Err(Stop::refused(
                     "the entry of its applier's images also sets another image",
                 ));
             }
-            Tried::ChangesMore | Tried::Missed => {}
+            Verdict::ChangesMore | Verdict::Missed => {}
         }
         Ok(())
     }
@@ -468,7 +341,7 @@ impl Search<'_, '_> {
     /// Whether Flux's image automation updates the tag in the files of the build.
     fn is_automated(&self, image: &ImageReference) -> Result<bool, ReadError> {
         let tag = image.tag.as_deref().unwrap_or(&image.name);
-        for file in &self.deployed.inputs {
+        for file in self.output.inputs() {
             let text = read_text(self.site.tree, file)?.unwrap_or_default();
             if text
                 .lines()
@@ -483,13 +356,13 @@ impl Search<'_, '_> {
     /// Changes an entry of an Application's `replicas`.
     fn set_count(&mut self, field: &FieldPath, new: &Value) -> Result<(), Stop> {
         let mut entries = self.list("replicas");
-        let names = [&self.object().first_name, self.wish.name];
+        let names = [&self.object.first_name, &self.edit.name];
         if let Some(entry) = entries
             .iter_mut()
             .find(|it| names.iter().any(|name| it["name"] == **name))
         {
             entry["count"] = new.clone();
-            self.attempt(
+            self.propose(
                 self.with_list("replicas", &entries),
                 std::slice::from_ref(field),
             )?;
@@ -498,31 +371,27 @@ impl Search<'_, '_> {
     }
 
     fn set_patch(&mut self, fields: Vec<FieldPath>) -> Result<(), Stop> {
-        if !fields.iter().all(self.wish.may_override) {
+        if !fields.iter().all(self.may_override) {
             return Err(Stop::refused("no setting of its applier has the value"));
         }
-        let (edit, open) = (Arc::clone(&self.wish.edit), fields.clone());
+        let (edit, open) = (Arc::clone(&self.edit.apply), fields.clone());
         let normalizer =
             Normalizer::new(move |rendered, wanted| copy_fields(wanted, &edit(rendered), &open));
 
-        let (tree, count) = (self.site.tree, self.deployed.objects.len());
         let mut render = |entries: &[Value]| {
-            let deployed = self
-                .route
-                .deploy(tree, Some(&self.with_list("patches", entries)))
-                .ok()??;
-            let object = deployed
-                .objects
-                .get(self.position)
-                .filter(|_| deployed.objects.len() == count)?;
-            Some(object.written.clone())
+            let document = self.with_list("patches", entries);
+            let output = self.route.output(self.site.tree, Some(&document)).ok()??;
+            Some(self.edit.find_in(&output)?.written)
         };
-        let object = (self.wish.kind, [&self.object().first_name, self.wish.name]);
+        let object = (
+            &*self.edit.kind,
+            [&*self.object.first_name, &self.edit.name],
+        );
         let entries = self.list("patches");
         let mut lists = with_patch(&entries, object, &mut render, &normalizer);
         lists.retain(|it| !self.is_generated || it.len() <= entries.len());
         for list in lists {
-            if self.attempt(self.with_list("patches", &list), &fields)? == Tried::Taken {
+            if self.propose(self.with_list("patches", &list), &fields)? == Verdict::Verified {
                 return Ok(());
             }
         }

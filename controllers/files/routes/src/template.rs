@@ -7,10 +7,10 @@ use model::{FileTree, RepoPath};
 use serde_json::Value;
 
 use crate::guess::Subject;
-use crate::path::{Change, changes, set};
-use crate::search::{Producer, Rendered, search};
+use crate::search::{Lines, search};
 use crate::source::Source;
-use crate::{Files, Obstacle, Site, Stop};
+use crate::verify::lines::{LineGoal, Verdict, verify_output};
+use crate::{Files, Site, Stop};
 
 /// Returns the objects of a release with the chart of a tree, or `None` if Helm rejects that.
 pub type RenderChart<'a> = dyn FnMut(FileTree<'_>) -> Result<Option<Vec<Value>>, Stop> + 'a;
@@ -26,72 +26,30 @@ pub fn write_template(
     wanted: &Value,
     render: &mut RenderChart<'_>,
 ) -> Result<Files, Stop> {
-    let mut producer = Template {
-        site,
-        release,
-        file: template,
-        objects,
-        position,
-        render,
+    let mut verify = |goal: &LineGoal<'_>, file: &RepoPath, after: FileTree<'_>| {
+        let rendered = render(after)?.unwrap_or_default();
+        let verdict = verify_output(goal, file, (objects, position), rendered);
+        if !matches!(verdict, Verdict::Verified(_)) {
+            return Ok(verdict);
+        }
+        let chart = release
+            .chart
+            .ok_or_else(|| Stop::refused("its chart is not in Git"))?;
+        let obstacle = site.obstacle_in_chart((chart, file), release)?;
+        Ok(obstacle.map_or(verdict, Verdict::Blocked))
     };
     search(
-        &mut producer,
+        (&Template(template), &mut verify),
         site.tree,
         [&objects[position], wanted],
         &BTreeSet::new(),
     )
 }
 
-struct Template<'a, 'r> {
-    site: Site<'a>,
-    release: &'a OwnRelease<'a>,
-    file: &'a RepoPath,
-    objects: &'a [Value],
-    position: usize,
-    render: &'a mut RenderChart<'r>,
-}
+struct Template<'a>(&'a RepoPath);
 
-/// Takes back the checksums with which a chart restarts its Pods.
-fn without_checksums(before: &Value, mut after: Value) -> Value {
-    let is_hash = |value: &Option<Value>| {
-        let text = value.as_ref().and_then(Value::as_str).unwrap_or_default();
-        text.len() >= 32 && text.chars().all(|it| it.is_ascii_hexdigit())
-    };
-    let is_checksum = |it: &Change| {
-        it.keys().any(|key| key == "annotations") && is_hash(&it.old) && is_hash(&it.new)
-    };
-    for change in changes(before, &after).into_iter().filter(is_checksum) {
-        set(&mut after, &change.path, change.old.as_ref());
-    }
-    after
-}
-
-impl Producer for Template<'_, '_> {
+impl Lines for Template<'_> {
     fn sources(&self, tree: FileTree<'_>, _: &Subject<'_>) -> Result<Vec<Source>, Stop> {
-        Ok(Vec::from_iter(Source::read(tree, self.file, true)?))
-    }
-
-    fn render(&mut self, tree: FileTree<'_>) -> Result<Option<Rendered>, Stop> {
-        let after = (self.render)(tree)?.filter(|it| it.len() == self.objects.len());
-        Ok(after.map(|after| {
-            let pairs = self.objects.iter().zip(after);
-            let mut after = Vec::from_iter(pairs.map(|(old, new)| without_checksums(old, new)));
-            let document = std::mem::replace(
-                &mut after[self.position],
-                self.objects[self.position].clone(),
-            );
-            Rendered {
-                changes_others: after != self.objects,
-                document,
-            }
-        }))
-    }
-
-    fn obstacle(&mut self, file: &RepoPath, _: FileTree<'_>) -> Result<Option<Obstacle>, Stop> {
-        let chart = self
-            .release
-            .chart
-            .ok_or_else(|| Stop::refused("its chart is not in Git"))?;
-        Ok(self.site.obstacle_in_chart((chart, file), self.release)?)
+        Ok(Vec::from_iter(Source::read(tree, self.0, true)?))
     }
 }

@@ -9,9 +9,10 @@ use serde_json::{Value, json};
 
 use crate::guess::Subject;
 use crate::memory::with_tree;
-use crate::search::{Producer, Rendered, search};
+use crate::search::{Lines, search};
 use crate::source::Source;
-use crate::{Files, Obstacle, PostRenderers, Stop};
+use crate::verify::lines::LineGoal;
+use crate::{Files, PostRenderers, Stop};
 
 const VALUES: &str = "\
 applications:
@@ -26,9 +27,7 @@ applications:
 ";
 
 /// Gives an Application for each item of `applications`. The child is `shop`.
-struct Parent {
-    others: Vec<Value>,
-}
+struct Parent;
 
 fn file() -> RepoPath {
     RepoPath::new("values.yaml").unwrap()
@@ -44,21 +43,9 @@ fn applications(text: &str) -> (Value, Vec<Value>) {
     (all.pop().unwrap(), all)
 }
 
-impl Producer for Parent {
+impl Lines for Parent {
     fn sources(&self, tree: FileTree<'_>, _: &Subject<'_>) -> Result<Vec<Source>, Stop> {
         Ok(Vec::from_iter(Source::read(tree, &file(), false)?))
-    }
-
-    fn render(&mut self, tree: FileTree<'_>) -> Result<Option<Rendered>, Stop> {
-        let (document, others) = applications(&deployed::read_text(tree, &file())?.unwrap());
-        Ok(Some(Rendered {
-            document,
-            changes_others: others != self.others,
-        }))
-    }
-
-    fn obstacle(&mut self, _: &RepoPath, _: FileTree<'_>) -> Result<Option<Obstacle>, Stop> {
-        Ok(None)
     }
 }
 
@@ -75,8 +62,12 @@ fn edit(values: &str, change: impl FnOnce(&mut Value)) -> Result<String, String>
     let result = with_tree([], |empty| {
         let files = Overlay::new(empty, &Files::from([(file(), Some(values.into()))]));
         let siblings = BTreeSet::from(["blog".to_owned()]);
+        let mut verify = |goal: &LineGoal<'_>, file: &RepoPath, tree: FileTree<'_>| {
+            let (document, rest) = applications(&deployed::read_text(tree, file)?.unwrap());
+            Ok(goal.judge(file, document, rest == others))
+        };
         Some(search(
-            &mut Parent { others },
+            (&Parent, &mut verify),
             files.tree(),
             [&before, &after],
             &siblings,

@@ -100,12 +100,12 @@ fn parts_of(expression: &str) -> (&str, &str, Option<&str>) {
 /// Fills in the variables that a Kustomization's document spells out. Other tokens stay.
 ///
 /// Where the result is not known, a token stays with the value in it, so that another value still shows as a change.
-pub fn with_spelled_variables(object: &Value, kustomization: &Value) -> Value {
-    let mut variables = Pairs::read(&kustomization["spec"]["postBuild"]["substitute"]);
+pub(crate) fn with_variables(object: Value, variables: &Pairs) -> Value {
+    let mut variables = variables.clone();
     variables.retain(|_, value| !value.contains("${"));
-    match variables.is_empty() || is_exempt(object) {
-        true => object.clone(),
-        false => fill_value(object, &variables),
+    match variables.is_empty() || is_exempt(&object) {
+        true => object,
+        false => fill_value(&object, &variables),
     }
 }
 

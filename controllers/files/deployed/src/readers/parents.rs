@@ -30,10 +30,13 @@ impl Readers {
         reaches.map(|it| &it.build)
     }
 
-    /// Whether a build of a live applier reads a file, or would if it existed.
-    pub fn is_built_by(&self, applier: &ApplierOwner, file: &RepoPath) -> bool {
-        let mut reaches = self.live_readers(applier).filter_map(Reader::reach);
-        reaches.any(|it| it.reads_file(file))
+    /// Whether a file has the document or the set of a live applier, feeds its generator, or is read by its build.
+    pub fn is_input_of(&self, applier: &ApplierOwner, file: &RepoPath) -> bool {
+        self.live_readers(applier).any(|it| {
+            it.file.as_ref() == Some(file)
+                || it.generator_files.contains(file)
+                || it.reach().is_some_and(|reach| reach.reads_file(file))
+        })
     }
 
     /// Whether a live applier's `patches` are applied to what it builds, and all of that is modelled.

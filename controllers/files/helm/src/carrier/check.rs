@@ -1,4 +1,4 @@
-//! Verifies that written files give the proven values, and that they take nothing from anybody else.
+//! Verifies that written files give the proven values, and that no other source of values overrules them.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,6 @@ use serde_json::Value;
 
 use super::layer::{Layer, Place};
 use super::repository::read;
-use super::target::UNSHARE;
 use super::write::{BY_HAND, stop};
 use super::{Release, Stop, Target, Workspace, Written, releases, text};
 use crate::Values;
@@ -84,23 +83,6 @@ impl Workspace<'_> {
             }
         }
 
-        let pairs = self.releases.iter().zip(&after);
-        let changed = pairs.filter(|(old, new)| {
-            !old.is(release) && !old.is_parent_of(release) && merged(old) != merged(new)
-        });
-        let others = Vec::from_iter(BTreeSet::from_iter(changed.map(|(other, _)| other.title())));
-        let file = written.values.first().map(|(_, file)| file);
-        let file = file.or(written.parameter_files.values().next());
-        let note = file
-            .filter(|_| !others.is_empty())
-            .map(|file| format!("{file} is also read by {}", others.join(", ")));
-        if let Some(note) = note
-            .as_ref()
-            .filter(|_| !self.policy.kustomize.edit_shared_files)
-        {
-            return Err(stop(note, UNSHARE));
-        }
-
         let is_written = |(at, layer): &(usize, &Layer)| {
             values.layers[*at] != target.values.layers[*at]
                 && layer
@@ -108,13 +90,35 @@ impl Workspace<'_> {
                     .is_some_and(|own| written.files.contains_key(own))
         };
         let mut layers = release.layers.iter().enumerate().filter(is_written);
-        let of_layer = layers.find_map(|(at, _)| target.other_readers[at].clone());
-        written.notes.extend(of_layer.or(note));
+        written.other_readers = layers.find_map(|(at, _)| target.other_readers[at].clone());
+        written.release = Some(new.clone());
         Ok(())
     }
 }
 
 impl Release {
+    /// Whether both have the same values, all layers merged.
+    pub fn has_values_of(&self, other: &Self) -> bool {
+        merged(self) == merged(other)
+    }
+
+    /// The same, apart from the comments in their YAML texts.
+    pub fn says_the_same(&self, other: &Self) -> bool {
+        routes::verify::says_the_same(&merged(self), &merged(other))
+    }
+
+    /// Whether it has every value that a write has changed, from one state of it to another.
+    pub fn has_changes(&self, [before, after]: [&Self; 2]) -> bool {
+        let (own, wanted) = (merged(self), merged(after));
+        changes(&merged(before), &wanted, &[])
+            .iter()
+            .all(|(keys, _)| {
+                let [own, wanted] =
+                    [&own, &wanted].map(|it| keys.iter().fold(it, |map, key| &map[key]));
+                routes::verify::says_the_same(own, wanted)
+            })
+    }
+
     /// Whether it is the chart that gives another release its Application.
     pub fn is_parent_of(&self, child: &Self) -> bool {
         child.routed().is_some_and(|it| {

@@ -41,7 +41,7 @@ pub use merged::ValuesField;
 pub use release::{Release, installed_as};
 use repository::Repository;
 pub use routed::Routed;
-pub use target::{HiddenValues, Target};
+pub use target::{HiddenValues, Target, UNSHARE};
 pub use write::{Stop, Workspace, Written};
 
 /// What the files do not say. Not `Debug`, because manifests may hold passwords.

@@ -63,6 +63,7 @@ impl Workspace<'_> {
         if old.len() != new.len() || !old.iter().zip(&new).all(is_as_wanted) {
             return Err(inexact());
         }
+        written.release = new.into_iter().find(|it| it.is(release));
         written.files.extend(added.files);
         written.affected_builds.extend(added.affected_builds);
         Ok(file)

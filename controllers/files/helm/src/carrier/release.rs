@@ -238,7 +238,7 @@ impl Release {
     }
 
     /// Names it in a message.
-    pub(super) fn title(&self) -> String {
+    pub fn title(&self) -> String {
         let place = self.file.as_ref().map(|file| format!(" in {file}"));
         format!("release {}{}", self.name.name, place.unwrap_or_default())
     }

@@ -10,7 +10,8 @@ use deployed::{Given, Readers, name_of, read_text};
 use kustomize::change::marker;
 use model::fields::{copy_fields, diff_by_name};
 use model::{ApplierOwner, FileTree, IssueKind, ReadError, RepoPath};
-use routes::{Helm, Route, Site, Wish, lend};
+use routes::verify::ObjectEdit;
+use routes::{Helm, Route, Site, lend};
 use serde_json::Value;
 use yaml::{self, Step};
 
@@ -176,11 +177,8 @@ fn release(
     let Some((file, applier)) = route.document(tree, helm)? else {
         return Ok(None);
     };
-    let deployed = route.deploy(tree, Some(&applier))?;
-    let Some(object) = deployed
-        .as_ref()
-        .and_then(|it| it.find("HelmRelease", Some(namespace), name))
-    else {
+    let output = route.output(tree, Some(&applier))?;
+    let Some(object) = output.and_then(|it| it.find("HelmRelease", Some(namespace), name)) else {
         return Ok(None);
     };
 
@@ -206,7 +204,7 @@ fn release(
         }
     }
     Ok(Some(Document {
-        value: object.value.clone(),
+        value: object.value,
         whole: None,
         inputs: [file.clone()].into(),
         file,
@@ -320,19 +318,17 @@ impl Workspace<'_> {
                         planned => return self.take_planned(object, planned, written),
                     }
                 }
-                let wish = Wish {
-                    kind: "HelmRelease",
-                    namespace: Some(object.namespace()),
-                    name: object.name(),
-                    edit: Arc::new(move |rendered| {
+                let edit = ObjectEdit {
+                    kind: "HelmRelease".to_owned(),
+                    namespace: Some(object.namespace().to_owned()),
+                    name: object.name().to_owned(),
+                    apply: Arc::new(move |rendered| {
                         let mut wanted = rendered.clone();
                         copy_fields(&mut wanted, &value, &fields);
                         wanted
                     }),
-                    may_override: &|_| true,
-                    accepts: &mut |_, _| false,
                 };
-                routed.route.write_object(site, helm, wish)?
+                (routed.route).write_object(site, helm, (&edit, &|_| true), &mut |_| false)?
             }
         };
         let file = files.keys().next().cloned();

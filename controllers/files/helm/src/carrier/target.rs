@@ -13,7 +13,8 @@ use crate::search::{Access, LayerAccess, Obstacle};
 use crate::{ChartSource, Failure, Values};
 
 const ADD_A_FILE: &str = "give the release a values file in the folder as its last layer";
-pub(super) const UNSHARE: &str = "give the release values of its own, or set spec.kustomize.sharedFiles: Edit to change all of them";
+/// The remedy for values that other releases read too.
+pub const UNSHARE: &str = "give the release values of its own, or set spec.kustomize.sharedFiles: Edit to change all of them";
 
 /// The start of a search.
 pub struct Target {

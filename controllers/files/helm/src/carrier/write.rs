@@ -10,7 +10,7 @@ use manifests::{FileContent, Folder, Intent, Mode, Outcome, Policy};
 use model::{
     FileTree, FolderPath, LiveObject, Namespace, ReadError, Refusal, RepoPath, ServedType, TypeId,
 };
-use routes::{Helm, lend};
+use routes::{Helm, lend, verify};
 use serde_json::{Map, Value};
 use yaml::{Step, encoding};
 
@@ -67,7 +67,10 @@ pub struct Written {
     pub(super) parameter_files: BTreeMap<String, RepoPath>,
     /// The builds outside the folder that change too.
     pub affected_builds: BTreeSet<FolderPath>,
-    pub notes: Vec<String>,
+    /// Says which other deployments read a written layer.
+    pub other_readers: Option<String>,
+    /// The release as the files give it. `None` if its values and post-renderers stay.
+    pub release: Option<Release>,
 }
 
 impl Written {
@@ -299,6 +302,7 @@ impl Workspace<'_> {
         }
         Arc::make_mut(&mut policy.catalog).insert(&served);
         policy.serialize_namespace = None;
+        policy.rejected = manifests::plan::Rejected::default();
         if object.namespace().is_empty() {
             // Any namespace identifies the document, and none is written.
             policy.default_namespace = Namespace::new("of-the-applier").ok();
@@ -318,14 +322,21 @@ impl Workspace<'_> {
             &edit.with_applier(None),
             Some(fields),
         )));
-        let outcome = manifests::plan(
-            &mut self.folder.clone(),
-            self.tree,
-            &[intent],
-            &policy,
-            Mode::Preview,
-            None,
-        )?;
+        let (mut folder, intents) = (self.folder.clone(), [intent]);
+        let outcome = loop {
+            let mut outcome = manifests::plan(
+                &mut folder,
+                self.tree,
+                &intents,
+                &policy,
+                Mode::Preview,
+                None,
+            )?;
+            let found = verify::documents(&mut folder, self.tree, &policy, &intents, &outcome)?;
+            if !verify::reject(found, &mut outcome, &mut policy.rejected) {
+                break outcome;
+            }
+        };
 
         let omitted = outcome.differences.omitted.values();
         let refusal = outcome.refusals().chain(omitted).next().cloned();

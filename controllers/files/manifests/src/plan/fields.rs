@@ -52,7 +52,8 @@ impl<'a> RenderedFolder<'a> {
             .map(|folder| Self::of(folder, tree, policy)))
     }
 
-    pub(super) fn of(folder: AcceptedFolder<'a>, tree: FileTree<'a>, policy: &'a Policy) -> Self {
+    /// Takes a folder that is up to date with the tree.
+    pub fn of(folder: AcceptedFolder<'a>, tree: FileTree<'a>, policy: &'a Policy) -> Self {
         Self {
             folder,
             texts: Texts::new(tree),

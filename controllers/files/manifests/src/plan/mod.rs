@@ -37,6 +37,7 @@ mod place;
 mod policy;
 mod prune;
 mod refuse;
+mod rejected;
 mod restore;
 mod scaling;
 mod sections;
@@ -50,9 +51,7 @@ mod unwritten;
 mod versions;
 mod wanted;
 
-use std::collections::BTreeSet;
-
-use model::{FieldPath, FileTree, ReadError, Refusal, ResourceId};
+use model::{FileTree, ReadError, Refusal, ResourceId};
 
 use crate::folder::{Folder, Joining};
 use desired_changes::DesiredChanges;
@@ -60,7 +59,8 @@ use explain::PlanContext;
 use pass::Pass;
 use place::new_objects::NewObjects;
 
-pub use appliers::overridden::DeployedObject;
+pub use appliers::deployed::{DeployedBuilds, Part, Supply, comparable, differ};
+pub use appliers::objects::DeployedObject;
 pub use builds::generations::{ListLive, LiveGenerations, Rename, with_live_generations};
 pub use builds::workloads::{RemovedWorkloads, removed_workloads};
 pub use defaults::Defaults;
@@ -81,6 +81,7 @@ pub use outcome::{
 };
 pub use place::affinity::Affinity;
 pub use policy::{Mode, Policy, PruneMode};
+pub use rejected::Rejected;
 pub use scaling::{
     accept_scaling_by, autoscaler_type, report_unknown_scaling, scales, with_manual_scaling,
 };
@@ -148,7 +149,8 @@ pub fn plan(
                     builds::generations::resolve(&mut desired_changes, intents, folder, policy);
                 encryption::annotations::omit_listed(&mut desired_changes, folder, tree)?;
             }
-            let rendered = RenderedFolder::of(folder, tree, policy);
+            let aliased = generations.with_aliases(policy);
+            let rendered = RenderedFolder::of(folder, tree, &aliased);
             let (outcome, taken_out) = plan_accepted(
                 rendered,
                 &mut desired_changes,
@@ -191,8 +193,7 @@ pub fn plan(
     Ok(outcome)
 }
 
-/// Plans the changes without the fields that an applier supplies, and again while an apply would undo one of the rest,
-/// or no file takes one.
+/// Plans the changes without the fields that an applier supplies, and again while no file takes one of the rest.
 fn plan_accepted(
     mut rendered: RenderedFolder<'_>,
     changes: &mut DesiredChanges,
@@ -201,57 +202,28 @@ fn plan_accepted(
     cache: &mut kustomize::Cache,
 ) -> Result<(Outcome, appliers::supplied::SuppliedFields), ReadError> {
     let (folder, tree, policy) = (rendered.folder, rendered.texts.tree, rendered.policy);
-    let (mut new_objects, mut patched_counts) = (NewObjects::default(), BTreeSet::new());
-    let mut plan = |changes: &DesiredChanges,
-                    new: &mut NewObjects,
-                    counts: &BTreeSet<ResourceId>,
-                    cache: &mut kustomize::Cache| loop {
+    let mut new_objects = NewObjects::default();
+    let mut plan = |changes: &DesiredChanges, new: &mut NewObjects| loop {
         let encryption = encryption.as_mut().map(EncryptionContext::reborrow);
-        let mut planner = Pass::new(tree, folder, policy, encryption, cache, new);
-        planner.patched_counts.clone_from(counts);
+        let planner = Pass::new(tree, folder, policy, encryption, cache, new);
         let outcome = planner.plan(changes, intents)?;
         if !new.leave_overlays(&outcome) {
             return Ok::<_, ReadError>(outcome);
         }
     };
     if policy.sharing.is_none() && folder.appliers().is_empty() {
-        let outcome = plan(changes, &mut new_objects, &patched_counts, cache)?;
+        let outcome = plan(changes, &mut new_objects)?;
         return Ok((outcome, appliers::supplied::SuppliedFields::default()));
     }
 
-    let (all, mut overridden) = (changes.clone(), appliers::overridden::Overridden::new());
-    let mut parts = parts::RefusedParts::default();
+    let (all, mut parts) = (changes.clone(), parts::RefusedParts::default());
     loop {
-        let supplied = appliers::supplied::take_out(changes, &mut rendered, &overridden)?;
+        let supplied = appliers::supplied::take_out(changes, &mut rendered)?;
         parts.take_out(changes);
-        let mut outcome = plan(changes, &mut new_objects, &patched_counts, cache)?;
+        let mut outcome = plan(changes, &mut new_objects)?;
 
-        let mut is_settled = true;
-        for (id, mut fields) in rendered.overridden(&outcome, changes, cache) {
-            // An overlay's `replicas:` entry outranks Flux's patches, so it gets a try before the count is refused.
-            if fields.contains(&FieldPath::of_keys(&["spec", "replicas"]))
-                && patched_counts.insert(id.clone())
-            {
-                is_settled = false;
-                continue;
-            }
-            let known = overridden.entry(id).or_default();
-            fields.retain(|field| !known.contains(field));
-            is_settled &= fields.is_empty();
-            known.append(&mut fields);
-        }
-        // A build that fails shows nothing of the other new objects.
-        if is_settled {
-            let refused = rendered.overridden_new(&outcome, changes, cache);
-            is_settled = refused.is_empty();
-            new_objects.refused.extend(refused);
-        }
-        if is_settled {
-            let mut trial =
-                |alone: &_| plan(alone, &mut NewObjects::default(), &patched_counts, cache);
-            is_settled = !parts.find((&outcome, changes), &mut rendered, &mut trial)?;
-        }
-        if is_settled {
+        let mut trial = |alone: &_| plan(alone, &mut NewObjects::default());
+        if !parts.find((&outcome, changes), &mut rendered, &mut trial)? {
             parts.complete(&mut outcome);
             return Ok((outcome, supplied));
         }

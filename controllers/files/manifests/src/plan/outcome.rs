@@ -443,6 +443,19 @@ impl Outcome {
         }
     }
 
+    /// Returns the new content of each changed file; `None` removes it.
+    pub fn contents(&self) -> BTreeMap<RepoPath, Option<Vec<u8>>> {
+        let content = |edit: &FileEdit| match &edit.content {
+            FileContent::Plain(bytes) => Some(bytes.clone()),
+            FileContent::Encrypted(bytes) => Some(bytes.as_bytes().to_vec()),
+            FileContent::Removed => None,
+        };
+        let edits = self.edits.iter();
+        edits
+            .map(|edit| (edit.path.clone(), content(edit)))
+            .collect()
+    }
+
     /// Whether committing this outcome would change nothing.
     pub fn is_empty(&self) -> bool {
         self.edits.is_empty()

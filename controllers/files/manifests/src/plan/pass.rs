@@ -61,8 +61,6 @@ pub(crate) struct Pass<'a, 's> {
     /// The cache of parsed kustomize files.
     pub(super) cache: &'a mut Cache,
     pub(super) new_objects: &'a mut NewObjects,
-    /// The workloads whose replica count a patch of the applier would undo where it is set.
-    pub(super) patched_counts: BTreeSet<ResourceId>,
     pub(super) newcomers: NewDocuments,
     pub(super) placed: BTreeMap<ResourceId, (Arc<Edit>, Placed)>,
     /// The content of new documents whose names a build changes, or that omit defaults.
@@ -110,7 +108,6 @@ impl<'a, 's> Pass<'a, 's> {
             readers: None,
             cache,
             new_objects,
-            patched_counts: BTreeSet::new(),
             newcomers: NewDocuments::new(),
             placed: BTreeMap::new(),
             unrenamed: BTreeMap::new(),
@@ -143,6 +140,9 @@ impl<'a, 's> Pass<'a, 's> {
         for (id, wish) in desired_changes {
             let decision = match wish {
                 _ if self.policy.capture.exclude.excludes_object(id) => Some(Decision::NoChange),
+                _ if let Some(refusal) = self.policy.rejected.objects.get(id) => {
+                    Some(Decision::refused(refusal.clone()))
+                }
                 DesiredChange::Upsert(object) => self.upsert(id, object)?,
                 DesiredChange::Remove(RemovalCause::Sweep) if self.deployed.lacks(id) => None,
                 DesiredChange::Remove(cause) => Some(self.remove(id, *cause)),

@@ -72,6 +72,8 @@ pub struct Policy {
     pub release_affinities: BTreeMap<model::ResourceId, Vec<(model::ApplierOwner, Affinity)>>,
     /// The commits that edits yield to where the rule for conflicts cannot see them.
     pub unseen_commits: super::UnseenCommits,
+    /// What the render of an earlier plan of the batch has rejected.
+    pub rejected: super::Rejected,
 }
 
 impl Policy {
@@ -103,6 +105,7 @@ impl Policy {
             applier_keys: BTreeMap::new(),
             release_affinities: BTreeMap::new(),
             unseen_commits: super::UnseenCommits::default(),
+            rejected: super::Rejected::default(),
         }
     }
 

@@ -4,10 +4,11 @@ use deployed::FluxSource;
 use deployed::spec::flux::Kustomization;
 use manifests::Outcome;
 use model::{RefusalCode, TypeId};
+use routes::verify::Rejection;
 use serde_json::{Value, json};
 
 use crate::owned_folders::{config, edit, edits_only, event, web};
-use crate::support::TestRepo;
+use crate::support::{TestRepo, id};
 
 /// Returns a repository with `apps/a.yaml` and `apps/web.yaml`, which a Kustomization with this spec applies.
 fn applied_with(spec: Value) -> TestRepo {
@@ -70,6 +71,42 @@ fn a_patched_value_is_refused_although_the_file_has_the_same_and_other_fields_ar
     );
     assert_supplied(&outcome, "Kustomization flux/shop");
     assert_eq!(repo.text("apps/a.yaml"), config("a", "k: one, more: x"));
+}
+
+#[test]
+fn a_rejected_object_is_refused_even_if_it_has_the_value_of_its_applier() {
+    let patches = patch(
+        "a",
+        json!({"op": "replace", "path": "/data/k", "value": "patched"}),
+    );
+    let mut repo = applied_with(json!({"path": "apps", "patches": patches}));
+    let id = id("", "configmaps", "a");
+    let Rejection::Object(_, waiting) = Rejection::waiting(&id, "Helm is busy") else {
+        unreachable!();
+    };
+    repo.policy.rejected.objects.insert(id, *waiting);
+
+    let outcome = change(
+        &mut repo,
+        &config("a", "k: two"),
+        &config("a", "k: patched"),
+    );
+    assert!(outcome.refusals().next().unwrap().waits);
+}
+
+#[test]
+fn a_patched_value_of_a_generated_config_map_is_refused_under_any_hash() {
+    let patches = patch(
+        "b",
+        json!({"op": "replace", "path": "/data/k", "value": "one"}),
+    );
+    let kustomization = "namespace: demo\nconfigMapGenerator: [{name: b, literals: [k=one]}]\n";
+    let mut repo = applied_with(json!({"path": "apps", "patches": patches}))
+        .with("apps/kustomization.yaml", kustomization);
+
+    let [before, after] = ["k: one", "k: two"].map(|data| config("b-bbbbbbbbbb", data));
+    assert_supplied(&change(&mut repo, &before, &after), "flux/shop");
+    assert_eq!(repo.text("apps/kustomization.yaml"), kustomization);
 }
 
 #[test]

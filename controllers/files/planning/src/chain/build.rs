@@ -2,13 +2,12 @@
 
 use std::cell::RefCell;
 
-use deployed::{Reach, Readers, with_spelled_variables};
+use deployed::{Reach, Readers};
 use helm::carrier::Stop;
 use helm::{Failure, ParentCharts, Program};
 use kustomize::Cache;
 use model::{ApplierBuild, ApplierOwner, FileTree};
 use routes::Route;
-use serde_json::json;
 
 use super::Deployed;
 
@@ -39,17 +38,30 @@ impl BuildStages {
         self.render_with(tree, self.in_git(tree, helm)?.as_ref())
     }
 
+    /// Renders an earlier commit. The live applier says nothing about the settings that it had then.
+    pub(super) fn render_past(
+        &self,
+        tree: FileTree<'_>,
+        helm: Option<&mut (dyn Program + '_)>,
+    ) -> Result<Deployed, Stop> {
+        let Some(route) = &self.route else {
+            return self.render_with(tree, None);
+        };
+        let mut charts = helm.map(|program| ParentCharts(&mut *program));
+        let document = route.document(tree, charts.as_mut().map(|it| it as _))?;
+        match document.and_then(|(_, it)| route.build_in(&it)) {
+            Some(build) => self.render_with(tree, Some(&build)),
+            None => Ok(Deployed::nothing()),
+        }
+    }
+
     /// Without `in_git`, the settings are those of the live applier.
     pub(super) fn render_with(
         &self,
         tree: FileTree<'_>,
         in_git: Option<&ApplierBuild>,
     ) -> Result<Deployed, Stop> {
-        let mut deployed = Deployed {
-            objects: Vec::new(),
-            namespace: None,
-            is_exact: true,
-        };
+        let mut deployed = Deployed::nothing();
         for build in in_git.map_or(&self.live[..], std::slice::from_ref) {
             let reach = Reach::of(tree, build.clone(), &mut Cache::default())?;
             let output = reach.render_whole(tree, &mut self.cache.borrow_mut());
@@ -58,11 +70,7 @@ impl BuildStages {
                 Failure::not_rendered(message, "check it with `kustomize build`")
             })?;
 
-            let variables = &build.overrides.variables;
-            let applier = json!({"spec": {"postBuild": {"substitute": variables}}});
-            let built = output.objects();
-            let substituted = built.map(|(_, object)| with_spelled_variables(&object, &applier));
-            deployed.objects.extend(substituted);
+            deployed.objects.extend(output.deployed());
             deployed.is_exact &= !output.has_unread_input();
         }
         Ok(deployed)

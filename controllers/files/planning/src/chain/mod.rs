@@ -72,7 +72,10 @@ impl<'a> Chain<'a> {
     ) -> Result<Option<Deployed>, Failure> {
         let mut rendered = None;
         commits.read(commit, &mut |tree| {
-            rendered = Some(self.render(tree, helm.as_deref_mut()));
+            rendered = Some(match &self.0 {
+                Stages::Build(stages) => stages.render_past(tree, helm.as_deref_mut()),
+                Stages::Chart(stages) => stages.render(tree, helm.as_deref_mut()),
+            });
         });
         match rendered.transpose() {
             Err(Stop::Refused(failure)) if failure.is_transient => Err(failure),
@@ -101,6 +104,14 @@ impl<'a> Chain<'a> {
 }
 
 impl Deployed {
+    fn nothing() -> Self {
+        Self {
+            objects: Vec::new(),
+            namespace: None,
+            is_exact: true,
+        }
+    }
+
     pub fn objects(&self) -> &[Value] {
         &self.objects
     }

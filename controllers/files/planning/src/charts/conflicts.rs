@@ -11,8 +11,8 @@ use super::Work;
 use super::earlier::{Earlier, MAX_VERSIONS};
 use super::versions::Version;
 use crate::conflicts::{
-    self, ChainHistory, Committer, FieldDecision, RECENT_COMMITS, Range, Step, Subject, may_change,
-    with_text,
+    self, ChainHistory, Committer, FieldDecision, RECENT_COMMITS, Range, Step, Subject,
+    steps_changing, with_text,
 };
 use crate::doubts::refusal;
 
@@ -66,7 +66,7 @@ impl Earlier<'_> {
                 helm: Some(&mut *program),
                 live: self.live,
                 defaults: &policy.defaults,
-                since_base: range,
+                since_base: &|| range.clone(),
                 recent: &|helm| helm.map_or_else(Vec::new, |it| self.recent(it, count)),
             };
             let subject = Subject::of(edit, policy.yields_to_commits());
@@ -148,8 +148,8 @@ impl Earlier<'_> {
         };
         if !is_listed {
             let mut range = live.commits.since(&edit.timing);
-            let reads = |file: &_| self.group.release.reads(file);
-            (range.steps).retain(|step| may_change(live.commits, step, reads));
+            range.steps =
+                steps_changing(live.commits, range.steps, |it| self.group.release.reads(it));
             return range;
         }
 

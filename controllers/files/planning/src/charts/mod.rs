@@ -6,7 +6,7 @@
 //! objects. `templates` edits the literal text of a chart, and `post_renderers` patches its output.
 //! `side_effects` asks the cluster about what a value changes besides.
 //! `new_objects` compares new objects with the output of releases, and `items` plans those that a list in the values takes.
-//! `installed`, `live`, `removal` and `rollback` are for the operator.
+//! `verify` reads the written releases from the final files. `installed`, `live`, `removal` and `rollback` are for the operator.
 
 mod conflicts;
 mod earlier;
@@ -28,15 +28,14 @@ mod templates;
 #[cfg(test)]
 mod tests;
 mod values;
+mod verify;
 mod versions;
 mod work;
-
-use std::collections::BTreeMap;
 
 use helm::carrier::Settings;
 use helm::{Failure, Program, ReleaseName};
 use manifests::text_check::TextCheck;
-use manifests::{Decision, FileContent, FileEdit, Outcome, Policy};
+use manifests::{Decision, Outcome, Policy};
 use model::{IssueKind, ReadError, Refusal, RefusalCode, RepoPath, ResourceId};
 use serde_json::Value;
 
@@ -57,6 +56,7 @@ use select::{ChartOutput, Group};
 pub(crate) use select::{is_installed, take_out};
 use side_effects::OtherObjects;
 pub use side_effects::SideEffect;
+pub(crate) use verify::Writes;
 pub use versions::{Commits, MAX_COMMITS};
 use work::Work;
 
@@ -97,10 +97,10 @@ pub(crate) fn plan(
     policy: &Policy,
     outcome: &mut Outcome,
     secrets: &mut Secrets,
-) -> Result<Vec<HelmReport>, ReadError> {
-    let mut reports = Vec::new();
+) -> Result<(Vec<HelmReport>, Writes), ReadError> {
+    let (mut reports, mut writes) = (Vec::new(), Writes::default());
     let Some(mut helm) = planner.helm.take() else {
-        return Ok(reports);
+        return Ok((reports, writes));
     };
     outcome.decisions.extend(output.decisions);
     let settings = output.settings.as_ref().unwrap_or(helm.settings);
@@ -144,7 +144,7 @@ pub(crate) fn plan(
         }
         if !work.edits.is_empty() {
             let mut others = OtherObjects::new(planner.cluster.take(), policy);
-            values::write(
+            let written = values::write(
                 planner,
                 &mut helm,
                 &mut work,
@@ -153,6 +153,7 @@ pub(crate) fn plan(
                 outcome,
             )?;
             planner.cluster = others.cluster;
+            writes.extend(written);
         }
 
         work.wait_behind_rollback(planner.live, policy);
@@ -188,7 +189,7 @@ pub(crate) fn plan(
     }
     outcome.decisions.sort_by(|a, b| a.id.cmp(&b.id));
     planner.helm = Some(helm);
-    Ok(reports)
+    Ok((reports, writes))
 }
 
 fn versions<'a>(
@@ -261,18 +262,6 @@ fn start<'g>(
         work.wait(&failure, planner.live, policy);
     }
     Ok(work)
-}
-
-pub(crate) fn contents(edits: &[FileEdit]) -> BTreeMap<RepoPath, Option<Vec<u8>>> {
-    let content = |edit: &FileEdit| match &edit.content {
-        FileContent::Plain(bytes) => Some(bytes.clone()),
-        FileContent::Encrypted(bytes) => Some(bytes.as_bytes().to_vec()),
-        FileContent::Removed => None,
-    };
-    edits
-        .iter()
-        .map(|edit| (edit.path.clone(), content(edit)))
-        .collect()
 }
 
 fn refused(id: &ResourceId, issue: IssueKind, message: &str, remedy: &str) -> Refusal {

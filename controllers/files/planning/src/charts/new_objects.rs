@@ -45,7 +45,9 @@ impl NewObjects {
             Intent::Replay(actions) => &actions.removals[..],
             _ => &[],
         });
-        let replayed = replayed.filter(|it| it.cause == RemovalCause::Event);
+        let replayed = replayed.filter(|it| {
+            it.cause == RemovalCause::Event && !policy.rejected.objects.contains_key(&it.id)
+        });
         let all = replayed.map(|it| (&it.id, &None)).chain(latest);
 
         for (id, object) in all.filter(|(id, _)| id.namespace.is_some() && !folder.contains(id)) {

@@ -99,7 +99,9 @@ pub(crate) fn take_out(
 
     let live = planner.live;
     let mut latest = latest(intents.to_mut(), live, policy);
-    latest.retain(|id, _| !policy.capture.exclude.excludes_object(id));
+    latest.retain(|id, _| {
+        !policy.capture.exclude.excludes_object(id) && !policy.rejected.objects.contains_key(id)
+    });
     let mut policy = policy.clone();
     if live.is_none() {
         policy.source_namespaces.extend(

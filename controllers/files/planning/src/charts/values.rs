@@ -10,7 +10,8 @@ use model::{IssueKind, ReadError, Refusal};
 
 use super::earlier::Earlier;
 use super::side_effects::OtherObjects;
-use super::{Helm, Work, contents, failed, versions};
+use super::verify::Write;
+use super::{Helm, Work, failed, versions};
 use crate::Planner;
 use crate::parents::Parents;
 
@@ -21,15 +22,15 @@ pub(super) fn write(
     others: &mut OtherObjects<'_, '_>,
     (policy, settings): (&Policy, &Settings),
     outcome: &mut Outcome,
-) -> Result<(), ReadError> {
-    let overlay = Overlay::new(planner.tree, &contents(&outcome.edits));
+) -> Result<Option<Write>, ReadError> {
+    let overlay = Overlay::new(planner.tree, &outcome.contents());
     let (mut folder, tree) = (planner.folder.clone(), overlay.tree());
     manifests::plan(&mut folder, tree, &[], policy, Mode::Inspect, None)?;
     let mut parents = Parents::new(&mut *helm.program, planner.live);
     let owner = work.group.release.owner.as_ref();
     let current = match settings.at(owner, tree, Some(&mut parents)) {
         Ok(current) => current,
-        Err(stop) => return work.stop(stop),
+        Err(stop) => return work.stop(stop).map(|()| None),
     };
     let settings = &*current;
     let releases = releases(&folder, tree, settings)?;
@@ -47,14 +48,26 @@ pub(super) fn write(
         group: work.group,
     };
 
-    match work.write(helm.program, &earlier, others, outcome) {
-        Ok(mut written) => {
-            work.mark_items(&mut written, tree, policy)?;
-            add_edits(outcome, written, &workspace);
-        }
-        Err(stop) => work.stop(stop)?,
-    }
-    Ok(())
+    let mut written = match work.write(helm.program, &earlier, others, outcome) {
+        Ok(written) => written,
+        Err(stop) => return work.stop(stop).map(|()| None),
+    };
+    work.mark_items(&mut written, tree, policy)?;
+    let (after, other_readers) = (written.release.take(), written.other_readers.take());
+    add_edits(outcome, written, &workspace);
+
+    let names_other_readers = other_readers.is_some();
+    work.report.notes.extend(other_readers);
+    let file = work.report.values.first().map(|(_, file)| file.clone());
+    Ok(after.zip(file).map(|(after, file)| Write {
+        name: work.group.name.clone(),
+        before: releases,
+        after,
+        files: outcome.contents(),
+        file,
+        objects: work.landed.clone(),
+        names_other_readers,
+    }))
 }
 
 impl Work<'_> {
@@ -204,7 +217,7 @@ impl Work<'_> {
             }
         }
 
-        let mut written = match result {
+        let written = match result {
             Err(Stop::Refused(_)) => return Ok(Written::default()),
             result => result?,
         };
@@ -223,7 +236,6 @@ impl Work<'_> {
         }
         self.report.side_effects = others.report(&found.side_effects);
         self.report.notes.extend(found.notes);
-        self.report.notes.append(&mut written.notes);
         Ok(written)
     }
 }

@@ -1,5 +1,7 @@
 //! The history of objects that no document of the folder gives: the output of a chart, or of an applier's settings.
 
+use std::collections::BTreeSet;
+
 use helm::{Failure, Program};
 use manifests::plan::{Defaults, wanted_whole};
 use model::{CommitId, Edit, FieldPath, RepoPath, ResourceId};
@@ -19,7 +21,7 @@ pub(crate) struct ChainHistory<'a, 'h> {
     /// `None` in a command.
     pub(crate) live: Option<&'a Live<'a>>,
     pub(crate) defaults: &'a Defaults,
-    pub(crate) since_base: Range,
+    pub(crate) since_base: &'a dyn Fn() -> Range,
     pub(crate) recent: Recent<'a, 'h>,
 }
 
@@ -43,7 +45,7 @@ impl History for ChainHistory<'_, '_> {
         let Some(commits) = self.commits else {
             return Ok(Vec::new());
         };
-        // Renders are cached, so the next attempt goes on from here.
+        // Helm's renders are cached, so the next attempt gets further.
         let is_in_the_way = || self.live.is_some_and(|live| (live.is_in_the_way)());
         let is_overdue = self.helm.as_mut().and_then(|it| it.step_aside());
         if let Some(failure) = is_overdue.filter(|_| is_in_the_way()) {
@@ -61,7 +63,7 @@ impl History for ChainHistory<'_, '_> {
     }
 
     fn since_base(&mut self, _: Subject<'_>) -> Result<Range, Failure> {
-        Ok(self.since_base.clone())
+        Ok((self.since_base)())
     }
 
     fn recent(&mut self, _: Subject<'_>) -> Result<Vec<Step>, Failure> {
@@ -78,12 +80,12 @@ impl History for ChainHistory<'_, '_> {
     }
 }
 
-/// Returns whether a step changes a file that a chain reads, or cannot be read.
-pub(crate) fn may_change(
+/// Keeps the steps, newest first, that change a file which a chain reads, or that cannot be read.
+pub(crate) fn steps_changing(
     commits: &dyn Commits,
-    step: &Step,
+    mut steps: Vec<Step>,
     reads: impl Fn(&RepoPath) -> bool,
-) -> bool {
+) -> Vec<Step> {
     let files = |commit: &Option<CommitId>| {
         let mut files = None;
         commits.read(commit.as_ref()?, &mut |tree| {
@@ -91,9 +93,21 @@ pub(crate) fn may_change(
         });
         files
     };
-    let both = files(&step.from).zip(files(&step.to));
-    both.is_none_or(|(before, after)| {
+    // Before a rename, the chain has read one of these.
+    let mut removed = BTreeSet::new();
+    steps.retain(|step| {
+        let Some((before, after)) = files(&step.from).zip(files(&step.to)) else {
+            return true;
+        };
         let changes = after.changes_since(&before);
-        changes.iter().any(|change| reads(&change.path))
-    })
+        let is_own = changes
+            .iter()
+            .any(|it| reads(&it.path) || removed.contains(&it.path));
+        let gone = changes
+            .into_iter()
+            .filter(|it| is_own && it.entry.is_none());
+        removed.extend(gone.map(|it| it.path));
+        is_own
+    });
+    steps
 }

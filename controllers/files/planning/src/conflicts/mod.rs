@@ -15,7 +15,7 @@ pub(crate) mod tests;
 
 use model::{ApplierOwner, CommitId, Edit, FieldPath, Leftover, ResourceId, Timing};
 
-pub(crate) use chain::{ChainHistory, may_change};
+pub(crate) use chain::{ChainHistory, steps_changing};
 pub(crate) use in_git::old_values_from_elsewhere;
 pub use in_git::resolve;
 pub use rendering::Rendering;

@@ -49,7 +49,7 @@ pub(crate) fn annotate(
     let mut all_releases = None;
     for (key, files) in keys_of(folder, edited.map(|edit| &edit.path)) {
         let mut deployment = Deployment::new(key, folder);
-        let after = Overlay::new(tree, &crate::charts::contents(&outcome.edits));
+        let after = Overlay::new(tree, &outcome.contents());
         if let Some(readers) = readers {
             let render_parent = helm.as_ref().map(LentHelm::parent_renderer);
             let children = Children::of(readers, &files, &[tree, after.tree()], render_parent)?;

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kustomize::Cache;
 use kustomize::overlay::Overlay;
-use kustomize::{Cache, Render};
-use manifests::{Folder, Mode};
+use manifests::Mode;
 use model::overrides::OverrideState;
-use model::{FolderPath, ReadError, RepoPath};
+use model::{ReadError, RepoPath};
+use routes::verify::{self, Goal, Proposal};
 
 use super::Site;
 use super::deployment::{Deployment, Key, keys_of};
@@ -86,7 +87,7 @@ pub fn clean_up(site: &mut Site<'_, '_>, ended: &[Found]) -> Result<Cleanup, Rea
         let planned =
             site.with_cache(|_, cache| removal(&deployment, tree, (&found, &files), cache))?;
         if let Some(contents) = planned
-            && is_allowed(site, &deployment, &contents)?
+            && is_verified(site, &deployment, &contents)?
         {
             cleanup.files.extend(contents);
             cleanup.removed.extend(found.into_iter().cloned());
@@ -153,64 +154,42 @@ fn removal(
     Ok((changes_nothing_else && !still_fails).then_some(contents))
 }
 
-/// Whether the files are this environment's alone, and the folder builds with them, with no change in other objects.
-fn is_allowed(
+/// Whether the files are this environment's alone, and verify with no change in other objects.
+fn is_verified(
     site: &mut Site<'_, '_>,
     deployment: &Deployment<'_>,
     contents: &Contents,
 ) -> Result<bool, ReadError> {
-    let after = Overlay::new(site.tree, contents);
+    // The folder may be refused before the cleanup, and its readers unknown. A removed patch has its entry's readers.
+    let (after, policy) = (Overlay::new(site.tree, contents), site.policy);
     let mut folder = site.folder.clone();
-    manifests::plan(
-        &mut folder,
-        after.tree(),
-        &[],
-        site.policy,
-        Mode::Inspect,
-        None,
-    )?;
-    let Ok(accepted) = folder.accept() else {
-        return Ok(false);
-    };
-    if contents
-        .keys()
-        .any(|file| accepted.ignores(file) || !site.policy.may_edit(file))
-        || !others_stay(site.folder, &folder, deployment)
-    {
+    manifests::plan(&mut folder, after.tree(), &[], policy, Mode::Inspect, None)?;
+    let is_built = |root| folder.renders().any(|(it, _)| it == root);
+    if folder.accept().is_err() || !deployment.roots.iter().all(is_built) {
         return Ok(false);
     }
-
-    // The folder may be refused before the cleanup, and its readers unknown. A removed patch has its entry's readers.
-    let policy = site.policy;
     let mut cleaned = Site::new(&mut folder, after.tree(), policy, site.lend_helm());
-    for file in contents
-        .iter()
-        .filter_map(|(file, content)| content.as_ref().map(|_| file))
-    {
+    for (file, _) in contents.iter().filter(|(_, content)| content.is_some()) {
         if !cleaned.is_private(deployment, file)? {
             return Ok(false);
         }
     }
-    Ok(true)
-}
 
-fn others_stay(before: &Folder, after: &Folder, deployment: &Deployment<'_>) -> bool {
-    let renders: BTreeMap<&FolderPath, &Render> = after.renders().collect();
-    let is_member = |object: &kustomize::Rendered| {
-        let mut members = deployment.members.iter();
-        members.any(|it| it.kind == object.id.kind && it.name == object.id.name)
+    let proposal = Proposal {
+        files: contents,
+        proven: &Contents::new(),
+        allows: &|change| {
+            deployment
+                .members
+                .iter()
+                .any(|it| it.is(&change.provenance))
+        },
     };
-    let stays = |(root, old): (&FolderPath, &Render)| {
-        renders.get(root).is_some_and(|new| {
-            let may_change = |it| deployment.roots.contains(root) && is_member(it);
-            let mut pairs = old.objects.iter().zip(&new.objects);
-            old.objects.len() == new.objects.len()
-                && pairs.all(|(old, new)| new.is_unchanged_since(old) || may_change(old))
-        })
-    };
-    before.renders().all(stays)
-        && deployment
-            .roots
-            .iter()
-            .all(|root| renders.contains_key(root))
+    let rejections = verify::in_folder(
+        (&mut folder, site.tree, policy),
+        None,
+        &Goal::default(),
+        proposal,
+    )?;
+    Ok(rejections.is_empty())
 }

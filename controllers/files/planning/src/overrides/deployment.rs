@@ -86,6 +86,11 @@ pub(super) struct Member {
 }
 
 impl Member {
+    pub(super) fn is(&self, provenance: &deployed::Provenance) -> bool {
+        let (_, file, kind, name) = &self.origin;
+        (file.as_ref(), kind, name) == (Some(&provenance.file), &provenance.kind, &provenance.name)
+    }
+
     fn new(render: (usize, &Render), object: &Rendered, folder: &Folder) -> Self {
         Self {
             origin: origin(render, object),

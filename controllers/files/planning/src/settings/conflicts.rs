@@ -3,18 +3,16 @@
 //! Git's side is the object as its chain renders it in each commit, so a commit for another application is no conflict.
 
 use deployed::Readers;
-use helm::carrier::Stop;
+use manifests::plan::differ;
 use manifests::{Outcome, Policy};
-use model::{
-    ApplierOwner, CommitId, Edit, FieldPath, FileTree, Refusal, RefusalCode, RepoPath, ResourceId,
-};
+use model::{CommitId, Edit, FieldPath, FileTree, Refusal, RefusalCode, RepoPath, ResourceId};
+use routes::Stop;
 use serde_json::Value;
 
-use super::differ;
 use crate::chain::Chain;
 use crate::conflicts::{
-    self, ChainHistory, Committer, FieldDecision, RECENT_COMMITS, Resolution, Step, Subject,
-    may_change, with_text,
+    self, ChainHistory, Committer, FieldDecision, RECENT_COMMITS, Range, Resolution, Step, Subject,
+    steps_changing, with_text,
 };
 use crate::doubts::refusal;
 use crate::{Commits, Planner};
@@ -23,17 +21,20 @@ use crate::{Commits, Planner};
 pub(super) enum Weighed {
     /// Too little is known about them, so the decision of the plan stands.
     Unknown,
-    NotFromGit(Refusal),
-    Decided(Decided),
+    NotFromGit(Box<Refusal>),
+    Decided(Box<Decided>),
 }
 
+#[derive(Default)]
 pub(super) struct Decided {
     /// The part that is written, with its merged texts.
     pub(super) written: Option<Edit>,
     /// The fields that stay as Git has them.
-    pub(super) skipped: Vec<FieldPath>,
-    pub(super) report: Option<Refusal>,
-    pub(super) overwritten: Vec<CommitId>,
+    skipped: Vec<FieldPath>,
+    /// Those that the tip has already.
+    unchanged: Vec<FieldPath>,
+    report: Option<Refusal>,
+    overwritten: Vec<CommitId>,
 }
 
 /// The object of an edit at the tip.
@@ -66,56 +67,84 @@ pub(super) fn weigh(
     }
 
     let commits = planner.live.map(|live| live.commits);
-    let reads = reader(tip, applier);
-    let only_own = |mut steps: Vec<Step>| {
-        steps.retain(|step| commits.is_some_and(|it| may_change(it, step, &reads)));
-        steps
+    let parent = tip.readers.parent(applier);
+    let reads = |file: &RepoPath| {
+        tip.readers.is_input_of(applier, file) || parent.as_ref().is_some_and(|it| it.reads(file))
     };
-    let mut since_base = commits.map(|it| it.since(&edit.timing)).unwrap_or_default();
-    since_base.steps = only_own(since_base.steps);
+    let only_own = |steps| {
+        commits
+            .map(|it| steps_changing(it, steps, reads))
+            .unwrap_or_default()
+    };
+    let since_base = || {
+        let all = commits.map(|it| it.since(&edit.timing)).unwrap_or_default();
+        Range {
+            steps: only_own(all.steps),
+            ..all
+        }
+    };
     let mut history = ChainHistory {
         chain: &chain,
         commits,
         helm: planner.helm.as_mut().map(|it| &mut *it.program),
         live: planner.live,
         defaults: &policy.defaults,
-        since_base,
+        since_base: &since_base,
         recent: &|_| only_own(commits.map(recent_steps).unwrap_or_default()),
     };
     let subject = Subject::of(edit, policy.yields_to_commits());
     let change = vec![(subject, history.rendering(Some(tip.deployed), edit))];
 
+    let waits = |failure: helm::Failure| Stop::Waits(failure.message);
+
     // An applier or a webhook may have put a secret into the old value, and the new one may repeat it.
     if edit.unproven().next().is_some() {
-        let unknown = conflicts::old_values_from_elsewhere(change.clone(), &mut history)?.concat();
+        let unknown = conflicts::old_values_from_elsewhere(change.clone(), &mut history)
+            .map_err(waits)?
+            .concat();
         if let Some(old) = edit.unproven().find(|old| unknown.contains(&old.field)) {
-            return Ok(Weighed::NotFromGit(not_from_git(edit, &old.field)));
+            return Ok(Weighed::NotFromGit(not_from_git(edit, &old.field).into()));
         }
     }
-    let resolution = conflicts::resolve(change, &mut history)?.remove(0);
-    Ok(Weighed::Decided(Decided::by(&resolution, edit)))
+    let resolution = conflicts::resolve(change, &mut history)
+        .map_err(waits)?
+        .remove(0);
+    Ok(Weighed::Decided(Decided::by(&resolution, edit).into()))
 }
 
 /// `pull` knows no old values. The live applier shows what was applied, and a person reviews the rest.
 fn weigh_pulled(chain: &Chain<'_>, edit: &Edit, tip: &AtTip<'_>) -> Result<Weighed, Stop> {
     let applied = match chain.render_with_live_settings(tip.tree) {
-        Err(Stop::Refused(_)) => return Ok(Weighed::Unknown),
-        applied => applied?,
+        Ok(applied) => applied,
+        Err(helm::carrier::Stop::Refused(_)) => return Ok(Weighed::Unknown),
+        Err(helm::carrier::Stop::Read(error)) => return Err(error.into()),
     };
     let applied = applied.find(edit).unwrap_or(&Value::Null);
     let mut fields = edit.changed_fields().unwrap_or_default().iter();
     if fields.any(|field| differ(field, applied, tip.deployed)) {
         return Ok(Weighed::Unknown);
     }
-    Ok(Weighed::Decided(Decided {
+    Ok(Weighed::Decided(Box::new(Decided {
         written: Some(edit.clone()),
-        skipped: Vec::new(),
-        report: None,
-        overwritten: Vec::new(),
-    }))
+        ..Decided::default()
+    })))
 }
 
 impl Decided {
+    pub(super) fn unchanged(unchanged: Vec<FieldPath>) -> Self {
+        Self {
+            unchanged,
+            ..Self::default()
+        }
+    }
+
+    /// Returns what a replay repeats of an edit.
+    pub(super) fn rest_of(&self, edit: &Edit) -> Edit {
+        let mut fields = edit.changed_fields().unwrap_or_default().to_vec();
+        fields.retain(|field| !self.skipped.contains(field));
+        edit.only(fields)
+    }
+
     /// Reports the fields that Git keeps, and the commits that a write replaces.
     pub(super) fn record(self, id: &ResourceId, outcome: &mut Outcome) {
         let differences = &mut outcome.differences;
@@ -123,6 +152,8 @@ impl Decided {
             let commits = self.overwritten.into_iter();
             (differences.overwritten).extend(commits.map(|commit| (id.clone(), commit)));
         }
+        let unchanged = self.unchanged.into_iter();
+        (differences.unchanged).extend(unchanged.map(|field| (id.clone(), field)));
         if let Some(report) = self.report {
             differences.of_fields.insert(0, report.clone());
             differences.omitted.insert(id.clone(), report);
@@ -144,22 +175,10 @@ impl Decided {
         Self {
             written,
             skipped: fields_with(FieldDecision::is_skipped),
+            unchanged: fields_with(|it| matches!(it, FieldDecision::Unchanged(_))),
             report: resolution.report(edit.id()),
             overwritten: resolution.overwritten().cloned().collect(),
         }
-    }
-}
-
-/// Returns whether a file may change what an applier deploys.
-fn reader<'a>(tip: &'a AtTip<'_>, applier: &'a ApplierOwner) -> impl Fn(&RepoPath) -> bool + 'a {
-    let parent = tip.readers.parent(applier);
-    // The generators of a set may read any file.
-    let is_of_set =
-        parent.as_ref().is_none_or(|it| it.chart().is_none()) && !tip.readers.has_document(applier);
-    move |file| {
-        is_of_set
-            || tip.readers.is_built_by(applier, file)
-            || parent.as_ref().is_some_and(|it| it.reads(file))
     }
 }
 

@@ -1,250 +1,213 @@
-//! Writes an edit that the files cannot take to the variables, images or patches of its applier.
+//! Proposes the variables, images or patches of an applier, for the fields that no document deploys.
 //!
-//! It runs after the plan, on the files with the plan's edits.
+//! It runs on the files with the edits of the documents. `conflicts` weighs an edit against the history, `side_effects`
+//! asks the cluster about other objects, and `outcome` records the result.
 
 mod conflicts;
+mod outcome;
+mod side_effects;
+#[cfg(test)]
+mod tests;
 
 use std::sync::Arc;
 
+use deployed::Readers;
 use kustomize::overlay::Overlay;
-use manifests::plan::wanted_whole;
-use manifests::{DecidedActions, Decision, FileContent, FileEdit, Outcome, Policy};
-use model::fields::diff_by_name;
-use model::{
-    Edit, FieldPath, FileTree, IssueKind, Location, ReadError, Refusal, RefusalCode, ResourceId,
-    ServedType,
-};
-use routes::{Files, Route, Site, Stop, Wish};
+use manifests::plan::{differ, wanted_whole};
+use manifests::{DecidedActions, Outcome, Policy};
+use model::{Edit, FieldPath, FileTree, IssueKind, ReadError, Refusal, RefusalCode};
+use routes::verify::{Goal, ObjectEdit};
+use routes::{Files, Route, Site, Stop};
 use serde_json::Value;
 
 use self::conflicts::{AtTip, Decided, Weighed, weigh};
+use self::outcome::refusal_of;
+use crate::Planner;
 use crate::autoscalers::{Listed, has_count, replicas};
 use crate::doubts::refusal;
 use crate::parents::Parents;
-use crate::questions::{Cluster, Inputs};
+use crate::questions::Inputs;
 use crate::secrets::Secrets;
-use crate::{Planner, charts};
 
-/// What became of one edit.
-enum Routed {
-    /// The decision of the plan stands.
-    Untouched,
-    /// Git deploys it, with these further files.
-    Written(Files),
-    Refused(Refusal),
+/// Why the settings do not take an edit.
+enum Declined {
+    /// The decision about its document stands.
+    NotInSettings,
+    Refused(Box<Refusal>),
+    Stopped(Stop),
 }
 
+impl<T: Into<Stop>> From<T> for Declined {
+    fn from(stop: T) -> Self {
+        Self::Stopped(stop.into())
+    }
+}
+
+/// Adds what is written to the outcome, and to the goal that the final files have to meet.
 pub(crate) fn plan(
     planner: &mut Planner<'_>,
     inputs: &Inputs<'_, '_>,
     secrets: &mut Secrets,
-    outcome: &mut Outcome,
+    (outcome, goal): (&mut Outcome, &mut Goal),
 ) -> Result<(), ReadError> {
     let policy = &*inputs.policy;
-    let Some(readers) = policy
-        .readers
-        .as_ref()
-        .filter(|_| policy.takes_all_routes())
-    else {
+    let readers = policy.readers.as_ref();
+    let Some(readers) = readers.filter(|_| policy.takes_all_routes()) else {
         return Ok(());
     };
     for edit in DecidedActions::capturing(&inputs.intents).upserts {
-        let route = edit.applier().filter(|_| is_edit_of_fields(&edit));
-        let Some(route) = route.and_then(|it| Route::of(readers, it)) else {
+        let applier = edit
+            .applier()
+            .filter(|_| has_open_fields(&edit, policy, outcome));
+        let Some(route) = applier.and_then(|it| Route::of(readers, it)) else {
             continue;
         };
-        if !needs_route(&route, edit.id(), planner.tree, outcome) {
-            continue;
-        }
-
-        let overlay = Overlay::new(planner.tree, &charts::contents(&outcome.edits));
-        let mut router = Router {
+        let overlay = Overlay::new(planner.tree, &outcome.contents());
+        let mut proposer = Proposer {
             planner,
             policy,
+            readers,
             route: &route,
             tree: overlay.tree(),
             outcome,
-            decided: None,
+            decided: Decided::default(),
         };
-        let (routed, decided) = (router.route(&edit, secrets), router.decided);
-        let routed = routed.or_else(|stop| refused(edit.id(), stop, outcome))?;
-        let mut rest = edit.changed_fields().unwrap_or_default().to_vec();
-        rest.retain(|it| decided.iter().all(|by| !by.skipped.contains(it)));
-        record(routed, &Arc::new(edit.only(rest)), planner, outcome);
-        if let Some(decided) = decided {
-            decided.record(edit.id(), outcome);
+        let (id, proposed) = (edit.id(), proposer.propose(&edit, secrets));
+        let decided = proposer.decided;
+        match proposed {
+            Ok(files) => {
+                if let Some(written) = &decided.written {
+                    goal.add_settings(written, in_any_render(written, policy));
+                }
+                outcome::accept(decided.rest_of(&edit), files, planner.folder, outcome);
+            }
+            Err(Declined::NotInSettings) => {}
+            Err(Declined::Refused(refusal)) => outcome::refuse(id, *refusal, outcome),
+            Err(Declined::Stopped(Stop::Read(error))) => return Err(error),
+            Err(Declined::Stopped(Stop::Waits(reason))) => {
+                let remedy = "the edit waits and is tried again";
+                let waiting = Refusal {
+                    waits: true,
+                    ..refusal(RefusalCode::AppliersUnknown, id, &reason, remedy)
+                };
+                outcome::refuse(id, waiting, outcome);
+                continue;
+            }
+            Err(Declined::Stopped(Stop::Refused(obstacle))) => {
+                outcome::refuse(id, outcome::with_obstacle(id, obstacle, outcome), outcome);
+            }
         }
+        decided.record(id, outcome);
     }
     Ok(())
 }
 
-fn is_edit_of_fields(edit: &Edit) -> bool {
+/// Returns whether an edit has fields that its document may not take, or would not deploy.
+fn has_open_fields(edit: &Edit, policy: &Policy, outcome: &Outcome) -> bool {
     let fields = edit.changed_fields().unwrap_or_default();
-    !edit.is_sensitive()
+    let is_edit_of_fields = !edit.is_sensitive()
         && edit.other_applier().is_none()
         && !fields.is_empty()
-        && fields.iter().all(|it| it.parent().is_some())
-}
-
-fn decision_of<'o>(
-    outcome: &'o Outcome,
-    id: &ResourceId,
-) -> Option<(&'o Decision, Option<&'o Refusal>)> {
-    let one = outcome.decisions.iter().find(|it| it.id == *id)?;
-    Some((&one.decision, outcome.refusal_of(one)))
+        && fields.iter().all(|it| it.parent().is_some());
+    if !is_edit_of_fields || policy.rejected.objects.contains_key(edit.id()) {
+        return false;
+    }
+    match refusal_of(outcome, edit.id()) {
+        Some(refusal) => {
+            is_for_other_readers(refusal) || refusal.code == RefusalCode::SuppliedByApplier
+        }
+        // The live applier has the edited value, and the settings in Git have another.
+        None => policy.rejected.fields.contains_key(edit.id()),
+    }
 }
 
 fn is_for_other_readers(refusal: &Refusal) -> bool {
     refusal.issue == Some(IssueKind::WriteFanIn)
 }
 
-fn needs_route(route: &Route, id: &ResourceId, tree: FileTree<'_>, outcome: &Outcome) -> bool {
-    let known = || route.parent.known_document(&route.child, tree.files);
-    match decision_of(outcome, id) {
-        Some((_, Some(refusal))) => {
-            is_for_other_readers(refusal) || refusal.code == RefusalCode::SuppliedByApplier
-        }
-        // The plan has used the live applier, which may lack an override that this edit takes back.
-        Some((decision @ (Decision::NoChange | Decision::Edited { .. }), None)) => match known() {
-            Some((_, document)) => route.is_ahead(document),
-            None => matches!(decision, Decision::NoChange),
-        },
-        _ => false,
-    }
-}
-
-pub(crate) fn differ(field: &FieldPath, one: &Value, other: &Value) -> bool {
-    match (field.get(one), field.get(other)) {
-        (Some(one), Some(other)) => !yaml::same(one, other),
-        (one, other) => one.is_some() != other.is_some(),
+fn in_any_render(edit: &Edit, policy: &Policy) -> ObjectEdit {
+    let (own, defaults) = (edit.clone(), policy.defaults.clone());
+    ObjectEdit {
+        kind: edit.served().kind.clone(),
+        namespace: edit.id().namespace.as_ref().map(ToString::to_string),
+        name: edit.id().name.to_string(),
+        apply: Arc::new(move |rendered| {
+            let mut wanted = rendered.clone();
+            own.copy_changes(&mut wanted, &wanted_whole(rendered, &own, &defaults));
+            wanted
+        }),
     }
 }
 
 /// The work on one edit.
-struct Router<'r, 'p> {
+struct Proposer<'r, 'p> {
     planner: &'r mut Planner<'p>,
     policy: &'r Policy,
+    readers: &'r Readers,
     route: &'r Route,
     tree: FileTree<'r>,
     outcome: &'r Outcome,
-    decided: Option<Decided>,
+    /// What the rule for conflicts has said.
+    decided: Decided,
 }
 
-impl Router<'_, '_> {
-    fn route(&mut self, edit: &Edit, secrets: &mut Secrets) -> Result<Routed, Stop> {
-        let (id, kind, tree) = (edit.id(), &*edit.served().kind, self.tree);
-        let (namespace, name) = (
-            id.namespace.as_ref().map(|it| it.as_str()),
-            id.name.as_str(),
-        );
-        let live = self.planner.live;
-        let mut parents = self
-            .planner
-            .helm
-            .as_mut()
-            .map(|it| Parents::new(&mut *it.program, live));
-        let Some((_, document)) = self
-            .route
-            .document(tree, parents.as_mut().map(|it| it as _))?
-        else {
-            return Ok(Routed::Untouched);
-        };
-        let deployed = self.route.deploy(tree, Some(&document))?;
-        let object = deployed
-            .as_ref()
-            .and_then(|it| it.find(kind, namespace, name));
-        let Some(object) =
-            object.filter(|it| it.value["apiVersion"] == *edit.served().api_version())
-        else {
-            return Ok(Routed::Untouched);
-        };
-        let before = &object.value;
-        let Some(edit) = self.with_count(edit, before) else {
-            return Ok(Routed::Untouched);
-        };
+impl Proposer<'_, '_> {
+    /// Returns the further files with which Git deploys the edit, as far as no commit is newer.
+    fn propose(&mut self, edit: &Edit, secrets: &mut Secrets) -> Result<Files, Declined> {
+        let deployed = self.deployed(edit)?.ok_or(Declined::NotInSettings)?;
+        let edit = self
+            .with_count(edit, &deployed)
+            .ok_or(Declined::NotInSettings)?;
 
-        let maker = |edit: &Edit, defaults: &manifests::plan::Defaults| {
-            let (own, defaults) = (edit.clone(), defaults.clone());
-            move |rendered: &Value| {
-                let mut wanted = rendered.clone();
-                own.copy_changes(&mut wanted, &wanted_whole(rendered, &own, &defaults));
-                wanted
-            }
+        let lacks = |part: &Edit| {
+            !in_any_render(part, self.policy)
+                .open_in(&deployed)
+                .is_empty()
         };
-        let after = maker(&edit, &self.policy.defaults)(before);
-        let mut open = diff_by_name(before, &after);
-        open.retain(|it| differ(it, before, &after));
-        if open.is_empty() {
-            return Ok(Routed::Written(Files::new()));
+        let changed = edit.changed_fields().unwrap_or_default().iter().cloned();
+        let (fields, in_git): (Vec<_>, Vec<_>) =
+            changed.partition(|it| lacks(&edit.only(vec![it.clone()])));
+        if fields.is_empty() && lacks(&edit) {
+            return Err(Declined::NotInSettings);
+        } else if fields.is_empty() {
+            self.decided = Decided::unchanged(in_git);
+            return Ok(Files::new());
         }
-
-        let mut changed = edit.changed_fields().unwrap_or_default().to_vec();
-        changed.retain(|it| open.iter().any(|own| own.overlaps(it)));
         let tip = AtTip {
-            tree,
-            readers: &self.policy.find_readers(tree, None)?,
-            deployed: before,
+            tree: self.tree,
+            readers: self.readers,
+            deployed: &deployed,
         };
-        let edit = match weigh(self.planner, self.policy, &edit.only(changed), &tip) {
-            Ok(Weighed::Unknown) => return Ok(Routed::Untouched),
-            Ok(Weighed::NotFromGit(refusal)) => return Ok(Routed::Refused(refusal)),
-            Ok(Weighed::Decided(decided)) => self.decided.insert(decided).written.take(),
-            Err(helm::carrier::Stop::Read(error)) => return Err(error.into()),
-            Err(helm::carrier::Stop::Refused(failure)) => return Err(Stop::Waits(failure.message)),
+        self.decided = match weigh(self.planner, self.policy, &edit.only(fields), &tip)? {
+            Weighed::Unknown => return Err(Declined::NotInSettings),
+            Weighed::NotFromGit(refusal) => return Err(Declined::Refused(refusal)),
+            Weighed::Decided(decided) => *decided,
         };
-        let Some(edit) = edit else {
-            return Ok(Routed::Written(Files::new()));
+        let Some(edit) = self.decided.written.clone() else {
+            return Ok(Files::new());
         };
-        let make = maker(&edit, &self.policy.defaults);
-        let after = make(before);
-        if let Some(refusal) =
-            secrets.refuse_change(self.planner, self.policy, &edit, [before, &after])?
-        {
-            return Ok(Routed::Refused(refusal));
+
+        let wanted = in_any_render(&edit, self.policy);
+        let states = [&deployed, &(wanted.apply)(&deployed)];
+        match secrets.refuse_change(self.planner, self.policy, &edit, states)? {
+            Some(refusal) => Err(Declined::Refused(refusal.into())),
+            None => Ok(self.search(&edit, &wanted, &deployed)?),
         }
+    }
 
-        let bare = self.route.deploy(tree, None)?;
-        let in_files = bare.as_ref().and_then(|it| it.find(kind, namespace, name));
-        let has_other_readers = decision_of(self.outcome, id)
-            .and_then(|it| it.1)
-            .is_some_and(is_for_other_readers);
-        let may_override = |field: &FieldPath| {
-            let mut supplied = self.outcome.supplied.iter();
-            let is_supplied = supplied.any(|(of, it)| of == id && it.overlaps(field));
-            (has_other_readers && !is_supplied)
-                || in_files.is_some_and(|it| differ(field, &it.value, before))
-        };
+    /// Returns the object as its applier deploys it with its document in these files.
+    fn deployed(&mut self, edit: &Edit) -> Result<Option<Value>, Stop> {
+        let Planner { helm, live, .. } = &mut *self.planner;
+        let mut parents = helm
+            .as_mut()
+            .map(|it| Parents::new(&mut *it.program, *live));
+        let document = (self.route).document(self.tree, parents.as_mut().map(|it| it as _))?;
+        let output = document.map(|(_, it)| self.route.output(self.tree, Some(&it)));
 
-        let Planner {
-            folder,
-            cluster,
-            helm,
-            ..
-        } = &mut *self.planner;
-        let (policy, readers) = (self.policy, self.policy.find_readers(tree, None)?);
-        let wish = Wish {
-            kind,
-            namespace,
-            name,
-            edit: Arc::new(make),
-            may_override: &may_override,
-            accepts: &mut |old, new| {
-                cluster
-                    .as_deref_mut()
-                    .is_some_and(|it| is_live(it, policy, id, [old, new]))
-            },
-        };
-        let site = Site {
-            tree,
-            folder,
-            policy,
-            readers: &readers,
-        };
-        let mut parents = helm.as_mut().map(|it| Parents::new(&mut *it.program, live));
-        let files = self
-            .route
-            .write_object(site, parents.as_mut().map(|it| it as _), wish)?;
-        Ok(Routed::Written(files))
+        let output = output.transpose()?.flatten();
+        let object = output.and_then(|it| in_any_render(edit, self.policy).find_in(&it));
+        let has_version = |it: &Value| it["apiVersion"] == *edit.served().api_version();
+        Ok(object.map(|it| it.value).filter(has_version))
     }
 
     /// Returns the edit with a count that may be written; `None` if an autoscaler may have set it, or would fight it.
@@ -257,151 +220,45 @@ impl Router<'_, '_> {
             Listed::default().targets(self.planner.cluster.as_deref_mut()?, edit)?;
         (!is_autoscaled).then(|| edit.map_object(|it| it.scaled_by_hand()))
     }
-}
 
-/// Whether a live object beside the edited one has a change already, so that it is no side effect.
-fn is_live(
-    cluster: &mut dyn Cluster,
-    policy: &Policy,
-    edited: &ResourceId,
-    [old, new]: [&Value; 2],
-) -> bool {
-    let text = |it: &'_ Value| it.as_str().unwrap_or_default().to_owned();
-    let (api_version, metadata) = (text(&new["apiVersion"]), &new["metadata"]);
-    let group = api_version.split_once('/').unwrap_or_default().0;
-    let served = policy
-        .catalog
-        .find(group, &text(&new["kind"]))
-        .filter(|it| !it.sensitive);
-    let namespace = edited.namespace.as_ref().filter(|it| {
-        metadata
-            .get("namespace")
-            .is_none_or(|own| own == it.as_str())
-    });
-    let Some((served, namespace)) = served.zip(namespace) else {
-        return false;
-    };
+    fn search(
+        &mut self,
+        edit: &Edit,
+        wanted: &ObjectEdit,
+        deployed: &Value,
+    ) -> Result<Files, Stop> {
+        let (id, policy, outcome) = (edit.id(), self.policy, self.outcome);
+        let bare = self.route.output(self.tree, None)?;
+        let in_files = bare.and_then(|it| wanted.find_in(&it));
+        let has_other_readers = refusal_of(outcome, id).is_some_and(is_for_other_readers);
+        let may_override = |field: &FieldPath| {
+            let mut supplied = outcome.supplied.iter();
+            let is_supplied = supplied.any(|(of, it)| of == id && it.overlaps(field));
+            (has_other_readers && !is_supplied)
+                || (in_files.as_ref()).is_some_and(|it| differ(field, &it.written, deployed))
+        };
 
-    let served = ServedType {
-        type_id: served.type_id.clone(),
-        version: api_version
-            .rsplit('/')
-            .next()
-            .unwrap_or_default()
-            .to_owned(),
-        kind: text(&new["kind"]),
-        namespaced: true,
-        sensitive: false,
-    };
-    let found = cluster.list(&served, Some(namespace), Some(&text(&metadata["name"])));
-    found.iter().flatten().any(|object| {
-        let live = wanted_whole(new, &object.scaled_by_hand(), &policy.defaults);
-        !object.is_paused()
-            && diff_by_name(old, new)
-                .iter()
-                .all(|it| !differ(it, new, &live))
-    })
-}
-
-/// Adds why the settings take no edit to the refusal of the plan.
-fn refused(id: &ResourceId, stop: Stop, outcome: &Outcome) -> Result<Routed, ReadError> {
-    let earlier = decision_of(outcome, id).and_then(|it| it.1);
-    let unwritten = format!("the change of {id} is not written");
-    Ok(Routed::Refused(match stop {
-        Stop::Read(error) => return Err(error),
-        Stop::Waits(reason) => Refusal {
-            waits: true,
-            ..refusal(
-                RefusalCode::AppliersUnknown,
-                id,
-                &reason,
-                "the edit waits and is tried again",
-            )
-        },
-        Stop::Refused(obstacle) => {
-            let mut result = earlier.cloned().unwrap_or_else(|| {
-                refusal(
-                    RefusalCode::SuppliedByApplier,
-                    id,
-                    &unwritten,
-                    &obstacle.remedy,
-                )
-            });
-            result.message = format!(
-                "{}; its applier's settings cannot take it, because {}",
-                result.message, obstacle.reason
-            );
-            if let Some(path) = obstacle.file {
-                result.at = Some(Location {
-                    path,
-                    line: obstacle.line,
-                    field: None,
-                });
-                result.remedy = obstacle.remedy;
-            }
-            result
-        }
-    }))
-}
-
-fn record(routed: Routed, edit: &Arc<Edit>, planner: &Planner<'_>, outcome: &mut Outcome) {
-    let id = edit.id();
-    let Some(at) = outcome.decisions.iter().position(|it| it.id == *id) else {
-        return;
-    };
-    let is_partly_written = matches!(outcome.decisions[at].decision, Decision::Edited { .. });
-    let files = match routed {
-        Routed::Untouched => return,
-        Routed::Refused(mut refusal) => {
-            // The route was tried for the fields that the folder does not take.
-            if let Some(earlier) = decision_of(outcome, id).and_then(|it| it.1) {
-                refusal.fields.clone_from(&earlier.fields);
-            }
-            outcome.differences.of_fields.insert(0, refusal.clone());
-            match is_partly_written {
-                true => drop(outcome.partly_refused.insert(id.clone(), refusal)),
-                false => outcome.decisions[at].decision = Decision::refused(refusal),
-            }
-            return;
-        }
-        Routed::Written(files) => files,
-    };
-
-    let of_fields = &mut outcome.differences.of_fields;
-    of_fields.retain(|refusal| refusal.object.as_ref() != Some(id));
-    outcome.partly_refused.remove(id);
-    outcome.supplied.retain(|(of, _)| of != id);
-    outcome.explanations.objects.remove(id);
-    outcome.differences.opaque.remove(id);
-    let Some(path) = files.keys().next().cloned() else {
-        if !is_partly_written {
-            outcome.decisions[at].decision = Decision::NoChange;
-        }
-        return;
-    };
-
-    // The message is then made of all fields of the edit.
-    outcome.differences.changes.remove(id);
-    outcome
-        .differences
-        .in_settings
-        .insert(id.clone(), path.clone());
-    outcome.decisions[at].decision = Decision::Edited { path };
-    outcome.decided.upserts.retain(|it| it.id() != id);
-    outcome.decided.upserts.push(Arc::clone(edit));
-    outcome.is_plain_folder = false;
-    for (path, bytes) in files {
-        outcome.edits.retain(|it| it.path != path);
-        outcome.edits.push(FileEdit {
-            held_secret: planner
-                .folder
-                .accept()
-                .is_ok_and(|it| it.holds_secret(&path)),
-            content: bytes.map_or(FileContent::Removed, FileContent::Plain),
-            path,
-        });
+        let Planner {
+            folder,
+            cluster,
+            helm,
+            live,
+            ..
+        } = &mut *self.planner;
+        let site = Site {
+            tree: self.tree,
+            folder,
+            policy,
+            readers: self.readers,
+        };
+        let mut parents = helm
+            .as_mut()
+            .map(|it| Parents::new(&mut *it.program, *live));
+        let parents = parents.as_mut().map(|it| it as _);
+        self.route
+            .write_object(site, parents, (wanted, &may_override), &mut |change| {
+                let cluster = cluster.as_deref_mut();
+                cluster.is_some_and(|it| side_effects::has_change(it, policy, id, change))
+            })
     }
-    outcome
-        .edits
-        .sort_by(|one, other| one.path.cmp(&other.path));
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use helm::carrier::Stop;
 use manifests::Policy;
-use manifests::plan::{RenderedFolder, as_stored, wanted_whole};
+use manifests::plan::{RenderedFolder, as_stored, differ, wanted_whole};
 use model::capture::Origin;
 use model::{ApplierOwner, Author, Capture, DesiredObject, FieldPath, FileTree, ReadError};
 use serde_json::Value;
@@ -17,7 +17,6 @@ use super::{Subject, Tip};
 use crate::chain::{Chain, Deployed};
 use crate::charts::is_installed;
 use crate::compare::evidence::MISSING;
-use crate::settings::differ;
 use crate::{Helm, Live};
 
 /// Ends the differences that the patches and images in Git explain. The folder was rendered with the live ones.

@@ -7,9 +7,12 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use deployed::{Entry, EntryPath, Output, Provenance};
+use deployed::{Entry, EntryPath, Output, Provenance, Reach};
 use kustomize::Cache;
-use model::{ApplierOwner, DesiredObject, FieldPath, FileTree, FolderPath, ResourceId};
+use model::{
+    ApplierBuild, ApplierOwner, DesiredObject, FieldPath, FileTree, FolderPath, ReadError,
+    RepoPath, ResourceId,
+};
 use serde_json::Value;
 
 use crate::folder::{AcceptedFolder, Applier};
@@ -17,20 +20,24 @@ use crate::plan::as_stored;
 use crate::plan::wanted::without_namespace;
 
 /// Renders each part of a build when it is first asked about.
-pub(in crate::plan) struct DeployedBuilds<'a> {
+pub struct DeployedBuilds<'a> {
     folder: AcceptedFolder<'a>,
     /// The files of the index, or those with a plan's edits.
     tree: FileTree<'a>,
+    /// The builds that are rendered with other settings than their live appliers have.
+    settings: BTreeMap<ApplierOwner, Rc<Reach>>,
     outputs: RefCell<BTreeMap<Part, Option<Rc<Output>>>>,
     component_objects: OnceCell<BTreeMap<ResourceId, Value>>,
     /// The parsed plain files.
     documents: RefCell<BTreeMap<model::RepoPath, Option<Vec<Value>>>>,
 }
 
-type Part = (ApplierOwner, FolderPath, Entry);
+/// What can be rendered alone: an applier, its path, and an entry of that build.
+pub type Part = (ApplierOwner, FolderPath, Entry);
 
 /// How one object gets into the cluster.
-pub(in crate::plan) struct Supply<'a> {
+#[derive(Clone)]
+pub struct Supply<'a> {
     applier: &'a Applier,
     route: EntryPath,
     provenance: Provenance,
@@ -39,16 +46,25 @@ pub(in crate::plan) struct Supply<'a> {
 }
 
 impl<'a> Supply<'a> {
-    pub(in crate::plan) fn owner(&self) -> &'a ApplierOwner {
+    pub fn owner(&self) -> &'a ApplierOwner {
         &self.applier.reach.build.owner
     }
 
-    pub(in crate::plan) fn changes_values(&self) -> bool {
-        self.applier.reach.changes_values(&self.route)
+    pub fn part(&self) -> Part {
+        let build = &self.applier.reach.build;
+        (
+            build.owner.clone(),
+            build.path.clone(),
+            self.route.entry.clone(),
+        )
+    }
+
+    pub fn provenance(&self) -> &Provenance {
+        &self.provenance
     }
 
     /// Names the applier for messages.
-    pub(in crate::plan) fn title(&self) -> String {
+    pub fn title(&self) -> String {
         let owner = &self.applier.reach.build.owner;
         match (&self.route.entry, owner.kind()) {
             (Entry::Kustomization(root), None) => format!("the build {root}"),
@@ -68,22 +84,75 @@ impl<'a> Supply<'a> {
 }
 
 impl<'a> DeployedBuilds<'a> {
-    pub(in crate::plan) fn new(folder: AcceptedFolder<'a>, tree: FileTree<'a>) -> Self {
+    pub fn new(folder: AcceptedFolder<'a>, tree: FileTree<'a>) -> Self {
         Self {
             folder,
             tree,
+            settings: BTreeMap::new(),
             outputs: RefCell::default(),
             documents: RefCell::default(),
             component_objects: OnceCell::new(),
         }
     }
 
+    /// Gives the applier of a supply the settings of a build, from its next render on.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read.
+    pub fn set_settings(
+        &mut self,
+        supply: &Supply<'_>,
+        build: ApplierBuild,
+    ) -> Result<(), ReadError> {
+        if build.overrides != supply.applier.reach.build.overrides {
+            let reach = Reach::of(self.tree, build, &mut Cache::default())?;
+            self.settings.insert(supply.owner().clone(), Rc::new(reach));
+        }
+        Ok(())
+    }
+
+    /// Returns the same builds, with the same settings, in other files.
+    #[must_use]
+    pub fn in_tree(&self, tree: FileTree<'a>) -> Self {
+        Self {
+            settings: self.settings.clone(),
+            ..Self::new(self.folder, tree)
+        }
+    }
+
+    fn reach<'s>(&'s self, supply: &Supply<'s>) -> &'s Reach {
+        let other = self.settings.get(supply.owner());
+        other.map_or(&supply.applier.reach, |reach| reach)
+    }
+
+    /// Returns whether an applier may deploy other values than the folder's own render has, with these settings or its live ones.
+    pub fn changes_values(&self, supply: &Supply<'_>) -> bool {
+        let both = [self.reach(supply), &supply.applier.reach];
+        both.iter().any(|it| it.changes_values(&supply.route))
+    }
+
+    /// Finds the appliers that read a plain file, or a build of the folder.
+    pub fn supplies(&self, file: &RepoPath, root: Option<&'a FolderPath>) -> Vec<Supply<'a>> {
+        let appliers = self.folder.appliers();
+        let routes = root.map_or_else(
+            || appliers.of_file(file),
+            |root| appliers.of_kustomization(root),
+        );
+        let supply = |(applier, route)| Supply {
+            applier,
+            route,
+            provenance: Provenance {
+                file: file.clone(),
+                kind: String::new(),
+                name: String::new(),
+            },
+            root,
+        };
+        routes.into_iter().map(supply).collect()
+    }
+
     /// Finds the applier that reads an object's document. Of several, `owner` is preferred.
-    pub(in crate::plan) fn supply(
-        &self,
-        id: &ResourceId,
-        owner: Option<&ApplierOwner>,
-    ) -> Option<Supply<'a>> {
+    pub fn supply(&self, id: &ResourceId, owner: Option<&ApplierOwner>) -> Option<Supply<'a>> {
         let (folder, appliers) = (self.folder, self.folder.appliers());
         if appliers.is_empty() {
             return None;
@@ -120,33 +189,13 @@ impl<'a> DeployedBuilds<'a> {
     }
 
     /// Finds the applier that would read a new file.
-    pub(in crate::plan) fn supply_of_new(&self, file: &model::RepoPath) -> Option<Supply<'a>> {
-        let appliers = self.folder.appliers();
-        let root = self.folder.only_build_of(file);
-        let routes = root.map_or_else(
-            || appliers.of_file(file),
-            |root| appliers.of_kustomization(root),
-        );
-        let (applier, route) = routes.into_iter().next()?;
-        let provenance = Provenance {
-            file: file.clone(),
-            kind: String::new(),
-            name: String::new(),
-        };
-        Some(Supply {
-            applier,
-            route,
-            provenance,
-            root,
-        })
+    pub fn supply_of_new(&self, file: &model::RepoPath) -> Option<Supply<'a>> {
+        let all = self.supplies(file, self.folder.only_build_of(file));
+        all.into_iter().next()
     }
 
     /// Narrows the supply of a new file to one of its objects. `None` if the applier does not deploy that.
-    pub(in crate::plan) fn narrow_to(
-        &self,
-        supply: Supply<'a>,
-        object: &DesiredObject,
-    ) -> Option<Supply<'a>> {
+    pub fn narrow_to(&self, supply: Supply<'a>, object: &DesiredObject) -> Option<Supply<'a>> {
         let (file, kind) = (&supply.provenance.file, &object.served().kind);
         let output = self.output(&supply)?;
         let provenance = output.provenance_of(file, kind, object.id().name.as_str())?;
@@ -156,32 +205,22 @@ impl<'a> DeployedBuilds<'a> {
         })
     }
 
-    /// Returns whether the applier can build these files, and cannot build the changed ones.
-    pub(in crate::plan) fn is_broken_in(
-        &self,
-        after: &DeployedBuilds<'_>,
-        supply: &Supply<'_>,
-    ) -> bool {
-        self.output(supply)
-            .is_some_and(|output| output.is_broken_in(after.output(supply).as_deref()))
-    }
-
-    fn output(&self, supply: &Supply<'_>) -> Option<Rc<Output>> {
-        let (build, entry) = (&supply.applier.reach.build, &supply.route.entry);
+    /// Renders the part of a build that has a supply. `None` if it does not build.
+    pub fn output(&self, supply: &Supply<'_>) -> Option<Rc<Output>> {
+        let render = |cache: &mut Cache| {
+            self.reach(supply)
+                .render(self.tree, &supply.route.entry, cache)
+        };
         let mut outputs = self.outputs.borrow_mut();
-        let output = outputs.entry((build.owner.clone(), build.path.clone(), entry.clone()));
+        let output = outputs.entry(supply.part());
         output
-            .or_insert_with(|| supply.applier.render(self.tree, entry).map(Rc::new))
+            .or_insert_with(|| supply.applier.with_cache(render).map(Rc::new))
             .clone()
     }
 
     /// Returns the deployed form of an object, unless that is unknown or the same as the folder's.
-    pub(in crate::plan) fn value(
-        &self,
-        supply: &Supply<'a>,
-        object: &DesiredObject,
-    ) -> Option<Value> {
-        let output = supply.changes_values().then(|| self.output(supply))??;
+    pub fn value(&self, supply: &Supply<'a>, object: &DesiredObject) -> Option<Value> {
+        let output = self.changes_values(supply).then(|| self.output(supply))??;
         Some(comparable(
             &output.object(&supply.provenance, object.id())?,
             object,
@@ -189,7 +228,7 @@ impl<'a> DeployedBuilds<'a> {
     }
 
     /// Returns what the files give for an object without the applier's values.
-    pub(in crate::plan) fn value_in_files(
+    pub fn value_in_files(
         &self,
         supply: &Supply<'_>,
         object: &DesiredObject,
@@ -234,9 +273,9 @@ impl<'a> DeployedBuilds<'a> {
     }
 
     /// Names what keeps us from knowing all of the applier's output.
-    pub(in crate::plan) fn unmodelled(&self, supply: &Supply<'a>) -> Option<&'a str> {
+    pub fn unmodelled(&self, supply: &Supply<'a>) -> Option<&'a str> {
         let build = &supply.applier.reach.build;
-        let needs_render = supply.changes_values() || !build.components.is_empty();
+        let needs_render = self.changes_values(supply) || !build.components.is_empty();
         let fails = || needs_render && self.output(supply).is_none_or(|output| !output.is_complete);
         build.unmodelled.as_deref().or_else(|| {
             fails().then_some("a patch, a component or a kustomization that does not build")
@@ -255,7 +294,7 @@ impl<'a> DeployedBuilds<'a> {
         }
 
         self.supply(id, None)
-            .filter(Supply::changes_values)
+            .filter(|supply| self.changes_values(supply))
             .is_some_and(|supply| {
                 self.output(&supply)
                     .is_some_and(|output| output.object(&supply.provenance, id).is_none())
@@ -281,14 +320,15 @@ impl<'a> DeployedBuilds<'a> {
     }
 }
 
-pub(in crate::plan) fn comparable(value: &Value, object: &DesiredObject) -> Value {
+/// Gives a rendered object the form in which it is compared with the live one.
+pub fn comparable(value: &Value, object: &DesiredObject) -> Value {
     let mut value = without_namespace(as_stored(value, object.served()));
     value["metadata"]["name"] = object.id().name.as_str().into();
     value
 }
 
 /// Returns whether two states of an object differ in a field.
-pub(in crate::plan) fn differ(field: &FieldPath, one: &Value, other: &Value) -> bool {
+pub fn differ(field: &FieldPath, one: &Value, other: &Value) -> bool {
     match (field.get(one), field.get(other)) {
         (Some(one), Some(other)) => !yaml::same(one, other),
         (one, other) => one.is_some() != other.is_some(),

@@ -1,14 +1,13 @@
 //! What an applier adds to a shared folder.
 //!
-//! `applied` and `supplied` keep out the objects and fields that it takes from elsewhere. `deployed`, `overridden` and
-//! `overridden_new` show what it makes of the files, `substitution` handles its tokens, and `placeholder` keeps its
+//! `applied` and `supplied` keep out the objects and fields that it takes from elsewhere. `deployed` and
+//! `objects` show what it makes of the files, `substitution` handles its tokens, and `placeholder` keeps its
 //! directories in place.
 
 pub(super) mod applied;
 mod culprits;
 pub(super) mod deployed;
-pub(super) mod overridden;
-pub(super) mod overridden_new;
+pub(super) mod objects;
 pub(super) mod placeholder;
 pub(super) mod substitution;
 pub(super) mod supplied;

@@ -13,7 +13,6 @@ use model::{Edit, FieldPath, Location, ReadError, RefusedField, ResourceId};
 use serde_json::Value;
 
 use super::deployed::differ;
-use super::overridden::Overridden;
 use super::substitution::applier_substitutes;
 use crate::plan::desired_changes::{DesiredChange, DesiredChanges};
 use crate::plan::explain::{Difference, Explanation, ShownValue};
@@ -318,7 +317,6 @@ enum Cause {
 pub(in crate::plan) fn take_out(
     changes: &mut DesiredChanges,
     folder: &mut RenderedFolder<'_>,
-    overridden: &Overridden,
 ) -> Result<SuppliedFields, ReadError> {
     let mut found = SuppliedFields::default();
     let mut emptied = Vec::new();
@@ -326,8 +324,13 @@ pub(in crate::plan) fn take_out(
         .keys()
         .filter(|id| stem_of(id.name.as_str()).is_some());
     let generated = Vec::from_iter(generated.map(|id| id.name.to_string()));
-    for (id, change) in changes.iter_mut() {
-        let undone = overridden.get(id);
+    let rejected = &folder.policy.rejected;
+    // A rejected object stays in the batch, which refuses all of it.
+    for (id, change) in changes
+        .iter_mut()
+        .filter(|(id, _)| !rejected.objects.contains_key(id))
+    {
+        let undone = rejected.fields.get(id);
         let is_edit =
             matches!(change, DesiredChange::Upsert(_)) && (undone.is_none() || folder.contains(id));
         if undone.is_some() && !is_edit {

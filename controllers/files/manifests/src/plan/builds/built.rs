@@ -394,7 +394,7 @@ impl Pass<'_, '_> {
             };
             let counted = wanted
                 .iter()
-                .filter(|(_, id)| self.patched_counts.contains(id));
+                .filter(|(_, id)| self.policy.rejected.patched_counts.contains(id));
             let counted = Vec::from_iter(counted.map(|(object, _)| (*object).clone()));
             let desired_changes: Vec<DesiredChange> = desired_changes
                 .iter()

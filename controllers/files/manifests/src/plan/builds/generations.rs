@@ -4,6 +4,7 @@
 //! objects that differ from a rendered one only in the hash are its generations. The current one is planned under the
 //! rendered name. The others are left out, so that an old generation that was never pruned cannot overwrite Git.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -359,6 +360,22 @@ impl Family<'_> {
 }
 
 impl Resolved {
+    /// Returns the policy with each rejection also under the identity that its change is planned with.
+    pub(in crate::plan) fn with_aliases<'p>(&self, policy: &'p Policy) -> Cow<'p, Policy> {
+        let mut aliased = Cow::Borrowed(policy);
+        for (rendered, live) in &self.aliases {
+            if let Some(fields) = policy.rejected.fields.get(live) {
+                let all = &mut aliased.to_mut().rejected.fields;
+                all.insert(rendered.clone(), fields.clone());
+            }
+            if let Some(refusal) = policy.rejected.objects.get(live) {
+                let all = &mut aliased.to_mut().rejected.objects;
+                all.insert(rendered.clone(), refusal.clone());
+            }
+        }
+        aliased
+    }
+
     /// Gives the objects of an outcome their live names back, and adds the decisions about the other generations.
     pub(in crate::plan) fn complete(self, outcome: &mut Outcome) {
         if self.aliases.is_empty() && self.decisions.is_empty() {

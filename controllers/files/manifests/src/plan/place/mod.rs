@@ -43,9 +43,6 @@ impl<'a> Pass<'a, '_> {
         id: &ResourceId,
         object: &Arc<Edit>,
     ) -> Result<Option<Decision>, ReadError> {
-        if let Some(refusal) = self.new_objects.refused.get(id) {
-            return Ok(Some(Decision::refused(refusal.clone())));
-        }
         if let Some(decision) = self.refuse_placement(id, object)? {
             return Ok(Some(decision));
         }

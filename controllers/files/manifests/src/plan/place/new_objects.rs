@@ -1,16 +1,14 @@
-//! What the plans of one batch have shown about its new objects. Only a whole plan shows what a build or an applier makes
+//! What the plans of one batch have shown about its new objects. Only a whole plan shows what a build makes
 //! of a new document, so the batch is planned again with that knowledge.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use model::{IssueKind, Refusal, ResourceId};
+use model::{IssueKind, ResourceId};
 
 use crate::plan::{Decision, Outcome};
 
 #[derive(Default)]
 pub(in crate::plan) struct NewObjects {
-    /// Those that an apply would not leave as they are.
-    pub(in crate::plan) refused: BTreeMap<ResourceId, Refusal>,
     /// Those that the last plan has put below the root of their build.
     pub(in crate::plan) in_overlays: BTreeSet<ResourceId>,
     /// Those that their overlay would change, so that they go to the root.

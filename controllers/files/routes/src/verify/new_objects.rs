@@ -3,16 +3,12 @@
 //! The applier may add to the object, as it does with labels. It must not replace or remove what the person has set,
 //! nor add to a field that cannot change: the API server would reject that, and the whole apply would fail.
 
-use std::collections::BTreeMap;
-
 use kustomize::Cache;
+use manifests::plan::{DeployedBuilds, RenderedFolder, Supply, differ};
 use model::fields::diff_by_name;
-use model::{Actor, Edit, FieldPath, Location, Refusal, RefusalCode, RefusalScope};
-use model::{RepoPath, ResourceId};
+use model::{Actor, Edit, FieldPath, Location, Refusal, RefusalCode, RefusalScope, RepoPath};
 
-use super::deployed::{DeployedBuilds, Supply, differ};
-use crate::plan::desired_changes::{DesiredChange, DesiredChanges};
-use crate::plan::{Decision, Outcome, RenderedFolder};
+use super::Rejection;
 
 /// The keys of the fields in which an added label selects other Pods, or is rejected.
 const FIXED_KEYS: [&str; 4] = [
@@ -29,64 +25,42 @@ enum Effect {
     AddsTo(FieldPath),
 }
 
-impl RenderedFolder<'_> {
-    /// Deploys a plan in memory, and returns the refusals of the new objects that do not arrive as they are.
-    pub(in crate::plan) fn overridden_new(
-        &self,
-        outcome: &Outcome,
-        changes: &DesiredChanges,
-        cache: &mut Cache,
-    ) -> BTreeMap<ResourceId, Refusal> {
-        let created = Vec::from_iter(outcome.decisions.iter().filter_map(|one| {
-            let (Decision::Created { path, .. }, DesiredChange::Upsert(object)) =
-                (&one.decision, changes.get(&one.id)?)
-            else {
-                return None;
-            };
-            let supply = self.builds.supply_of_new(path)?;
-            let is_judged = supply.changes_values() && !self.contains(&one.id);
-            is_judged.then_some((object, path, supply))
-        }));
-        if created.is_empty() {
-            return BTreeMap::new();
+/// Rejects a new object that does not arrive as it is.
+pub(super) fn verify<'a>(
+    folder: &RenderedFolder<'_>,
+    (after, supply): (&DeployedBuilds<'a>, &Supply<'a>),
+    (object, file): (&Edit, &RepoPath),
+    cache: &mut Cache,
+) -> Option<Rejection> {
+    let effect = effect(folder, (after, supply), object, cache)?;
+    let refusal = refusal(object, file, &supply.title(), effect);
+    Some(Rejection::Object(object.id().clone(), Box::new(refusal)))
+}
+
+fn effect<'a>(
+    folder: &RenderedFolder<'_>,
+    (after, supply): (&DeployedBuilds<'a>, &Supply<'a>),
+    object: &Edit,
+    cache: &mut Cache,
+) -> Option<Effect> {
+    let is_known = after.unmodelled(supply).is_none();
+    let Some(supply) = after.narrow_to(supply.clone(), object) else {
+        return is_known.then_some(Effect::Omits);
+    };
+    let deployed = after.value(&supply, object)?;
+    let in_files = after.value_in_files(&supply, object, cache)?;
+    let live = folder.matching(&deployed, object);
+
+    let mut changed = diff_by_name(&in_files, &deployed).into_iter();
+    changed.find_map(|field| {
+        if !differ(&field, &deployed, &live) {
+            None
+        } else if field.get(&in_files).is_some() {
+            Some(Effect::Overrides(field))
+        } else {
+            fixed_part(&field, object).map(Effect::AddsTo)
         }
-
-        let files = self.with_edits(outcome);
-        let after = DeployedBuilds::new(self.folder, files.tree());
-        let refused = created.into_iter().filter_map(|(object, path, supply)| {
-            let applier = supply.title();
-            let effect = self.effect(&after, supply, object, cache)?;
-            Some((object.id().clone(), refusal(object, path, &applier, effect)))
-        });
-        refused.collect()
-    }
-
-    fn effect<'a>(
-        &self,
-        after: &DeployedBuilds<'a>,
-        supply: Supply<'a>,
-        object: &Edit,
-        cache: &mut Cache,
-    ) -> Option<Effect> {
-        let is_known = after.unmodelled(&supply).is_none();
-        let Some(supply) = after.narrow_to(supply, object) else {
-            return is_known.then_some(Effect::Omits);
-        };
-        let deployed = after.value(&supply, object)?;
-        let in_files = after.value_in_files(&supply, object, cache)?;
-        let live = self.matching(&deployed, object);
-
-        let mut changed = diff_by_name(&in_files, &deployed).into_iter();
-        changed.find_map(|field| {
-            if !differ(&field, &deployed, &live) {
-                None
-            } else if field.get(&in_files).is_some() {
-                Some(Effect::Overrides(field))
-            } else {
-                fixed_part(&field, object).map(Effect::AddsTo)
-            }
-        })
-    }
+    })
 }
 
 /// Returns the selector or immutable template that contains a field.

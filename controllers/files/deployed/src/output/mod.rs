@@ -2,6 +2,8 @@
 //!
 //! The result has the applier's values, which may be secret. It is only compared, and its errors are not kept.
 
+mod objects;
+
 use std::collections::{BTreeMap, HashMap};
 
 use kustomize::overlay::Overlay;
@@ -10,6 +12,7 @@ use model::applier_build::Overrides;
 use model::{FileTree, RepoPath, ResourceId};
 use serde_json::{Map, Value, json};
 
+pub use self::objects::{Change, OutputObject};
 use crate::reach::kustomization_in;
 use crate::spec::Pairs;
 use crate::{Entry, EntryPath, Reach, read_text};
@@ -19,6 +22,8 @@ pub struct Output {
     render: Render,
     positions: HashMap<Provenance, Vec<usize>>,
     metadata: [(&'static str, Pairs); 2],
+    /// Those that a Kustomization's document spells out.
+    variables: Pairs,
     /// Whether its patches and components could be applied.
     pub is_complete: bool,
 }
@@ -76,22 +81,15 @@ impl Reach {
             )
         })?;
 
-        let mut positions = HashMap::<_, Vec<_>>::new();
-        for (position, object) in render.objects.iter().enumerate() {
-            positions
-                .entry(Provenance::of(&render, object)?)
-                .or_default()
-                .push(position);
-        }
         let metadata = [
             ("labels", all.object_labels.clone()),
             ("annotations", all.object_annotations.clone()),
         ];
         Some(Output {
-            render,
-            positions,
             metadata,
+            variables: all.variables.clone(),
             is_complete,
+            ..Output::of(render)?
         })
     }
 
@@ -176,6 +174,24 @@ impl Reach {
 }
 
 impl Output {
+    /// Takes a build as it is, without an applier. `None` if the file of an object is not known.
+    pub fn of(render: Render) -> Option<Self> {
+        let mut positions = HashMap::<_, Vec<_>>::new();
+        for (position, object) in render.objects.iter().enumerate() {
+            positions
+                .entry(Provenance::of(&render, object)?)
+                .or_default()
+                .push(position);
+        }
+        Some(Self {
+            render,
+            positions,
+            metadata: Default::default(),
+            variables: Pairs::new(),
+            is_complete: true,
+        })
+    }
+
     /// Returns what is deployed for a document. `id` chooses among the objects of one that is included several times.
     pub fn object(&self, provenance: &Provenance, id: &ResourceId) -> Option<Value> {
         let namespace = id.namespace.as_ref().map(|namespace| namespace.as_str());
@@ -226,13 +242,10 @@ impl Output {
 
     /// Returns every deployed object with its document.
     pub fn objects(&self) -> impl Iterator<Item = (Option<Provenance>, Value)> + '_ {
-        self.render.objects.iter().map(|object| {
-            let mut value = self.value_of(object);
-            if let Some(namespace) = object.applied_namespace() {
-                value["metadata"]["namespace"] = namespace.into();
-            }
-            (Provenance::of(&self.render, object), value)
-        })
+        self.render
+            .objects
+            .iter()
+            .map(|object| (Provenance::of(&self.render, object), self.written(object)))
     }
 
     /// Whether it has a remote or an encrypted input, whose content is not known.
@@ -240,6 +253,11 @@ impl Output {
         let mut objects = self.render.objects.iter();
         !self.render.unrendered.inputs.is_empty()
             || objects.any(|it| it.node.is_opaque() || it.node.get("sops").is_some())
+    }
+
+    /// Returns the files that it has read.
+    pub fn inputs(&self) -> &[RepoPath] {
+        &self.render.files
     }
 
     pub fn into_render(self) -> Render {

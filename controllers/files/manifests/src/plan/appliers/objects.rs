@@ -1,19 +1,14 @@
-//! Compares live objects and planned edits with what the appliers deploy.
+//! Compares live objects and their edits with what the appliers deploy.
 
 use std::collections::BTreeMap;
 
 use kustomize::Cache;
-use kustomize::overlay::Overlay;
 use model::fields::diff_by_name;
 use model::{DesiredObject, Edit, FieldPath, ResourceId};
 use serde_json::Value;
 
-use super::deployed::{DeployedBuilds, Supply, comparable, differ};
-use crate::plan::desired_changes::{DesiredChange, DesiredChanges};
-use crate::plan::{Decision, FileContent, Outcome, RenderedFolder};
-
-/// The fields of each change that an apply would undo. The root stands for the whole change.
-pub(in crate::plan) type Overridden = BTreeMap<ResourceId, Vec<FieldPath>>;
+use super::deployed::{comparable, differ};
+use crate::plan::RenderedFolder;
 
 /// An object as its applier deploys it, if that can differ from the folder's render.
 pub struct DeployedObject {
@@ -38,17 +33,6 @@ impl DeployedObject {
 
     pub(in crate::plan) fn changed_fields(&self) -> Vec<FieldPath> {
         diff_by_name(&self.in_files, &self.value)
-    }
-
-    /// Returns whether a setting now changes a field that nobody has edited, as a patch by index does after a removal.
-    fn has_side_effect(&self, before: &Self, edited: &[FieldPath]) -> bool {
-        diff_by_name(&before.value, &self.value)
-            .iter()
-            .any(|field| {
-                !edited.iter().any(|own| own.overlaps(field))
-                    && !differ(field, &before.in_files, &self.in_files)
-                    && differ(field, &self.value, &self.live)
-            })
     }
 }
 
@@ -120,86 +104,5 @@ impl RenderedFolder<'_> {
         set.filter(|field| deployed.changes(field))
             .map(|field| (field.clone(), deployed.is_supplied(field)))
             .collect()
-    }
-
-    /// Returns the files as they are after a plan.
-    pub(in crate::plan) fn with_edits(&self, outcome: &Outcome) -> Overlay<'_> {
-        let files = outcome.edits.iter().map(|edit| {
-            let bytes = match &edit.content {
-                FileContent::Plain(bytes) => Some(bytes.clone()),
-                FileContent::Encrypted(bytes) => Some(bytes.as_bytes().to_vec()),
-                FileContent::Removed => None,
-            };
-            (edit.path.clone(), bytes)
-        });
-        Overlay::new(self.texts.tree, &files.collect())
-    }
-
-    /// Deploys a plan in memory, and returns the changes that do not arrive.
-    pub(in crate::plan) fn overridden(
-        &self,
-        outcome: &Outcome,
-        changes: &DesiredChanges,
-        cache: &mut Cache,
-    ) -> Overridden {
-        let overlay = self.with_edits(outcome);
-        let after = DeployedBuilds::new(self.folder, overlay.tree());
-
-        let mut found = Overridden::new();
-        for one in &outcome.decisions {
-            let object = match changes.get(&one.id) {
-                Some(DesiredChange::Upsert(object)) => Some(&**object),
-                _ => None,
-            };
-            let edited = object.and_then(Edit::changed_fields).unwrap_or_default();
-            let of_document = || {
-                self.builds
-                    .supply(&one.id, object.and_then(|object| object.applier()))
-            };
-            let supply = match &one.decision {
-                Decision::Created { path, .. } => self.builds.supply_of_new(path),
-                Decision::Edited { .. } | Decision::Removed { .. } => of_document(),
-                Decision::NoChange if !edited.is_empty() => of_document(),
-                _ => None,
-            };
-            let Some(supply) = supply.filter(Supply::changes_values) else {
-                continue;
-            };
-
-            let is_broken =
-                one.decision != Decision::NoChange && self.builds.is_broken_in(&after, &supply);
-            let undone = match object {
-                _ if is_broken && edited.is_empty() => vec![FieldPath::default()],
-                _ if is_broken => edited.to_vec(),
-                Some(object) => self
-                    .undone(&after, &supply, object, cache)
-                    .unwrap_or_default(),
-                None => continue,
-            };
-            found.insert(one.id.clone(), undone);
-        }
-        found.retain(|_, fields| !fields.is_empty());
-        found
-    }
-
-    fn undone<'a>(
-        &self,
-        after: &DeployedBuilds<'a>,
-        supply: &Supply<'a>,
-        object: &Edit,
-        cache: &mut Cache,
-    ) -> Option<Vec<FieldPath>> {
-        let (mut edited, before) = (object.changed_fields()?.to_vec(), self.deployed(object)?);
-        let value = after.value(supply, object)?;
-        let deployed = DeployedObject {
-            live: self.matching(&value, object),
-            in_files: after.value_in_files(supply, object, cache)?,
-            value,
-        };
-
-        if !deployed.has_side_effect(&before, &edited) {
-            edited.retain(|field| deployed.changes(field) && !deployed.is_supplied(field));
-        }
-        Some(edited)
     }
 }

@@ -1,0 +1,132 @@
+//! Proves files by rendering them: the edited fields arrive, everything else stays, and each file may be written.
+//!
+//! A [`Goal`] says what must arrive. [`verify`] judges all files of a commit, one stage after the other: `builds` renders
+//! the folder's kustomizations, and `appliers` what their appliers make of them, with `new_objects`. A search asks about
+//! the one stage that it changes: `settings` about an applier's document, and `lines` about a line of its parent or chart.
+//!
+//! What cannot be rendered before the change keeps the proof of its proposer.
+
+mod appliers;
+mod builds;
+mod goal;
+pub(crate) mod lines;
+mod new_objects;
+mod rejection;
+pub(crate) mod settings;
+#[cfg(test)]
+mod tests;
+
+use deployed::Change;
+use kustomize::Cache;
+use kustomize::overlay::Overlay;
+use manifests::{Folder, Intent, Outcome, Policy};
+use model::{FileTree, ReadError};
+
+pub use self::builds::says_the_same;
+pub use self::goal::{Goal, ObjectEdit};
+pub use self::rejection::{Rejection, reject};
+use crate::{Files, Helm, Obstacle, Site};
+
+/// No applier deploys these, and `.gittargetignore` does not keep them from being added.
+const SUPPORT_FILES: [&str; 2] = [".gitkeep", ".sops.yaml"];
+
+/// The files of one commit.
+#[derive(Clone, Copy)]
+pub struct Proposal<'a> {
+    pub files: &'a Files,
+    /// Their last state that a proposer has rendered. What that changes in the folder's own builds is allowed.
+    pub proven: &'a Files,
+    /// Whether a further change of an object is allowed.
+    pub allows: &'a dyn Fn(&Change) -> bool,
+}
+
+/// Returns what keeps a proposal from being committed. `cache` is that of the site's folder.
+///
+/// # Errors
+/// Fails if a file cannot be read.
+pub fn verify(
+    site: Site<'_>,
+    helm: Helm<'_, '_>,
+    goal: &Goal,
+    proposal: Proposal<'_>,
+    cache: &mut Cache,
+) -> Result<Vec<Rejection>, ReadError> {
+    let Ok(folder) = site.folder.accept() else {
+        return Ok(Vec::new());
+    };
+    let of_files = |obstacle: Obstacle| Ok(vec![Rejection::Files(obstacle)]);
+    let mut content = proposal
+        .files
+        .keys()
+        .filter(|it| !SUPPORT_FILES.contains(&it.file_name()));
+    if let Some(obstacle) = content.find_map(|it| site.obstacle_to(it)) {
+        return of_files(obstacle);
+    }
+
+    let after = Overlay::new(site.tree, proposal.files);
+    let builds = builds::Builds::reading(site.folder, proposal.files);
+    if proposal.files != proposal.proven {
+        let proven = Overlay::new(site.tree, proposal.proven);
+        let trees = [proven.tree(), after.tree()];
+        if let Some(obstacle) = builds.obstacle(trees, proposal.allows, cache) {
+            return of_files(obstacle);
+        }
+    }
+    let stage = appliers::Stage {
+        site,
+        folder,
+        after: after.tree(),
+        builds: &builds,
+        allows: proposal.allows,
+    };
+    stage.verify(goal, helm, cache)
+}
+
+/// Verifies a plan of documents alone, if people own its folder.
+///
+/// # Errors
+/// Fails if a file cannot be read.
+pub fn documents(
+    folder: &mut Folder,
+    tree: FileTree<'_>,
+    policy: &Policy,
+    intents: &[Intent],
+    outcome: &Outcome,
+) -> Result<Vec<Rejection>, ReadError> {
+    if !policy.is_owned() {
+        return Ok(Vec::new());
+    }
+    let (goal, files) = (Goal::of_plan(intents, outcome, policy), outcome.contents());
+    let proposal = Proposal {
+        files: &files,
+        proven: &files,
+        allows: &|_| false,
+    };
+    in_folder((folder, tree, policy), None, &goal, proposal)
+}
+
+/// Like [`verify`], with the readers and the cache of a folder.
+///
+/// # Errors
+/// Fails if a file cannot be read.
+pub fn in_folder(
+    (folder, tree, policy): (&mut Folder, FileTree<'_>, &Policy),
+    helm: Helm<'_, '_>,
+    goal: &Goal,
+    proposal: Proposal<'_>,
+) -> Result<Vec<Rejection>, ReadError> {
+    if goal.is_empty() && proposal.files.is_empty() {
+        return Ok(Vec::new());
+    }
+    let readers = policy.find_readers(tree, None)?;
+    let mut cache = folder.take_cache();
+    let site = Site {
+        tree,
+        folder,
+        policy,
+        readers: &readers,
+    };
+    let rejections = verify(site, helm, goal, proposal, &mut cache);
+    folder.give_cache(cache);
+    rejections
+}
