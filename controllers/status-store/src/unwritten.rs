@@ -73,6 +73,8 @@ pub enum UncomparedCause {
     ApplierUnknown,
     /// Their charts cannot be rendered at the moment.
     NotRendered,
+    /// Their charts fail with the files of the branch.
+    RenderFails,
     /// Their comparison has not run yet.
     Due,
     /// Their comparison has failed, and is repeated.

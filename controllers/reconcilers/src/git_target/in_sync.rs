@@ -156,6 +156,12 @@ fn uncompared(view: &TargetView) -> Option<(Reason, String)> {
                 "{objects} are compared with Git once their charts can be rendered; Helm is busy, or a chart or the cluster cannot be reached"
             ),
         ),
+        UncomparedCause::RenderFails => (
+            Reason::NotCompared,
+            format!(
+                "{objects} are edited output of a chart that cannot be rendered from the branch; check the chart and its values with helm template"
+            ),
+        ),
         UncomparedCause::Failed => (
             Reason::NotCompared,
             format!(

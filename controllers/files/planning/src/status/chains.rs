@@ -110,6 +110,7 @@ pub(super) fn compare_charts(
     for ((object, sides), output) in outputs.iter_mut().zip(found) {
         sides.chart = Some(match &output {
             Output::Waits => Chart::Waits,
+            Output::Fails => Chart::Fails,
             Output::Upgrading => Chart::IsUpgraded,
             Output::Postponed => Chart::Postponed,
             Output::Rendered(it) if it.has_hidden_values => Chart::HasHiddenValues,

@@ -135,6 +135,8 @@ pub enum Unknown {
     ApplierUnknown,
     /// Its chart cannot be rendered at the moment.
     NotRendered,
+    /// Its chart fails with the files of the tip.
+    RenderFails,
 }
 
 /// The folder with all of our commits, pushed or not.

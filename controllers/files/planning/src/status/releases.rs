@@ -15,8 +15,10 @@ use crate::{Helm, Live};
 pub(super) enum Output {
     /// None renders it.
     Absent,
-    /// One that may render it fails, has values that are not known, or is not rendered exactly.
+    /// One that may render it has values that are not known, or is not rendered exactly.
     Unknown,
+    /// One that may render it fails, and will with the same files.
+    Fails,
     /// Helm, the chart or the cluster may answer later.
     Waits,
     /// Its release has hidden values, and nothing shows yet which of them a running upgrade keeps.
@@ -151,12 +153,11 @@ fn render_one<'a>(
 }
 
 impl Output {
-    /// The plan of an edit reports a failure that lasts.
     fn after(stop: Stop) -> Result<Self, ReadError> {
         match stop {
             Stop::Read(error) => Err(error),
             Stop::Refused(failure) if failure.is_transient => Ok(Self::Waits),
-            Stop::Refused(_) => Ok(Self::Unknown),
+            Stop::Refused(_) => Ok(Self::Fails),
         }
     }
 
@@ -165,7 +166,7 @@ impl Output {
         match (&*self, other) {
             (Self::Rendered(_), Self::Rendered(_)) => *self = Self::Unknown,
             (Self::Rendered(_), _)
-            | (Self::Waits | Self::Upgrading, Self::Unknown)
+            | (Self::Waits | Self::Upgrading | Self::Fails, Self::Unknown | Self::Fails)
             | (_, Self::Absent) => {}
             (_, other) => *self = other,
         }

@@ -34,6 +34,8 @@ pub(super) enum Chart {
     Postponed,
     /// It has failed for a transient reason.
     Waits,
+    /// It fails with these files.
+    Fails,
     /// Helm is deploying its release.
     IsUpgraded,
     /// Even the keys of its output may be secret.

@@ -76,6 +76,7 @@ pub(super) fn finding(sides: &Sides<'_>, policy: &Policy) -> Finding {
 
     unknown.extend(match sides.chart {
         Some(Chart::Waits) => Some(Unknown::NotRendered),
+        Some(Chart::Fails) => Some(Unknown::RenderFails),
         Some(Chart::IsUpgraded) => Some(Unknown::NotApplied),
         _ => None,
     });

@@ -16,6 +16,9 @@ pub(crate) const NAME: &str = "shop";
 /// The objects that the chart renders.
 pub(crate) const OUTPUT: [&str; 2] = [APP, WEB];
 
+/// A value of `x` with which the chart fails.
+pub(crate) const INVALID: &str = "invalid";
+
 /// Helm, and the release that it has stored. Clones share both.
 #[derive(Clone, Default)]
 pub(crate) struct Helm(Arc<Mutex<State>>);
@@ -97,6 +100,12 @@ impl Program for Helm {
 
     fn render(&mut self, _: &Chart, request: &RenderRequest<'_>) -> Result<String, Failure> {
         let values = request.values.merged();
+        if values[APP]["x"] == INVALID {
+            return Err(Failure::not_rendered(
+                "the chart rejects x".to_owned(),
+                "change it",
+            ));
+        }
         let printed = request
             .prints_values
             .then(|| format!("---\neffectiveValues: {values}\n"));

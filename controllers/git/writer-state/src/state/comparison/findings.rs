@@ -125,7 +125,9 @@ impl TargetState {
             .and_then(|object| object.applier());
         let applier = applier.filter(|applier| applier.kind().is_some() && finding.is_undocumented);
         comparisons.undocumented.set(id, applier);
-        let is_waiting = finding.unknown.is_some();
+        let is_waiting = finding
+            .unknown
+            .is_some_and(|why| why != planning::status::Unknown::RenderFails);
         match finding.is_output {
             true => comparisons.outputs.note(now.monotonic, id, is_waiting),
             false => comparisons.outputs.forget(id),

@@ -97,6 +97,7 @@ impl Comparisons {
             cause: match why {
                 Unknown::NotApplied | Unknown::NotRemoved => UncomparedCause::NotApplied,
                 Unknown::NotRendered => UncomparedCause::NotRendered,
+                Unknown::RenderFails => UncomparedCause::RenderFails,
                 Unknown::Skipped => UncomparedCause::Skipped,
                 Unknown::ApplierUnknown => UncomparedCause::ApplierUnknown,
             },

@@ -1,14 +1,15 @@
 //! The status of a chart's output between a commit and its upgrade.
 
-use status_store::UncomparedCause::{self, NotApplied, NotRendered};
+use status_store::UncomparedCause::{self, NotApplied, NotRendered, RenderFails};
 
 use super::run::Run;
 use super::step::Step::{
     ApplyBeforeHelm, ApplyWithoutSync, Begin, Edit, End, Flush, HelmDeploys, Notice, Pass, Push,
 };
 use super::step::{Fault, NOTE, Step, changes};
+use crate::chart::INVALID;
 use crate::layout::Layout;
-use crate::objects::WEB;
+use crate::objects::{APP, WEB};
 use crate::simulation::Setup;
 
 /// Returns a run in which an edit is committed and deployed, and its editor still manages the field.
@@ -61,6 +62,22 @@ fn output_is_uncompared_while_its_chart_is_unavailable() {
     assert_eq!(after(&mut run, &outage), (vec![], Some(NotRendered)));
     let repair = [End(Fault::UnavailableChart), Pass(60_000)];
     assert_eq!(after(&mut run, &repair), (vec![], None));
+}
+
+#[test]
+fn output_is_uncompared_until_a_commit_repairs_its_chart() {
+    let mut run = with_fix("image=web:fix");
+    let mut push = |value: &str| {
+        let steps = [
+            Push(APP, changes(&format!("x={value}"))),
+            Notice,
+            Flush,
+            ApplyBeforeHelm,
+        ];
+        after(&mut run, &steps)
+    };
+    assert_eq!(push(INVALID), (vec![], Some(RenderFails)));
+    assert_eq!(push("one"), (vec![], None));
 }
 
 #[test]
