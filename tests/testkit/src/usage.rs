@@ -28,6 +28,11 @@ pub struct Usage {
 }
 
 impl Process {
+    /// Returns its CPU time with that of its ended children, in steps of 10 ms.
+    pub fn cpu_time_with_children(&self) -> Result<Duration> {
+        with_children(self.id())
+    }
+
     /// Returns the current usage, excluding child processes.
     pub fn usage(&self) -> Result<Usage> {
         let folder = format!("/proc/{}", self.id());

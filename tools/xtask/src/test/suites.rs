@@ -347,11 +347,14 @@ pub(super) static BENCHMARKS: &[Measurement] = &[
         Program("ip", "iproute2"), FLUX, ARGO_CD,
         Benchmark("keep_live::benchmark::benchmark_flux"), Benchmark("keep_live::benchmark::benchmark_argocd"),
     ] },
-    Measurement { name: "applications", about: "one target for 30 and for 300 applications", steps: &[
+    Measurement { name: "applications", about: "one target for 10 and for 300 applications", steps: &[
         Benchmark("applications::recorded::benchmark_"),
     ] },
     Measurement { name: "edits", about: "the bytes written to Secrets and the CPU for an edit, among few and many records", steps: &[
         Benchmark("applications::edit_costs::benchmark_"),
+    ] },
+    Measurement { name: "renders", about: "the CPU and the runs of Helm for an edit of an overlay, a chart and a parent chart", steps: &[
+        Program("ip", "iproute2"), ARGO_CD, Benchmark("render_costs::benchmark_"),
     ] },
     Measurement { name: "authors", about: "commits and CPU for ten authors who edit in turn", steps: &[
         Benchmark("author_windows::"),

@@ -196,6 +196,28 @@ impl Company {
         self.run(&push).map(drop)
     }
 
+    /// Returns the milliseconds of CPU for a script that changes a file with `$number`, its commit and its push to another
+    /// branch, without those of the server.
+    pub(crate) fn cpu_of_commits(&self, script: &str) -> Result<f64> {
+        const PUSHES: u32 = 50;
+        self.run("git switch --quiet --force-create baseline")?;
+        let printed = self.run(&format!(
+            "for number in $(seq {PUSHES}); do
+              {script}
+              git commit --quiet --all -m 'Change a line'; git push --quiet --force origin baseline
+            done
+            times; git switch --quiet main"
+        ))?;
+        // The user and the system time of the shell's children, such as `0m1.5s`.
+        let times = printed.lines().nth(1).context("no times")?.split(' ');
+        let seconds = times.map(|time| {
+            let (minutes, seconds) = time.trim_end_matches('s').split_once('m')?;
+            Some(minutes.parse::<f64>().ok()? * 60.0 + seconds.parse::<f64>().ok()?)
+        });
+        let seconds: Option<f64> = seconds.sum();
+        Ok(seconds.context("unknown times")? * 1000.0 / f64::from(PUSHES))
+    }
+
     /// Runs `init --apply --yes`, and returns what it says.
     pub(crate) fn init(&self, arguments: &str) -> Result<String> {
         let Remote { user, token, .. } = &self.remote;

@@ -22,7 +22,9 @@ const APPLICATIONS: usize = 100;
 const NAMESPACES: usize = 20;
 /// The most that are measured at each count. They are enough to have the largest Secrets rewritten.
 const MEASURED_EDITS: usize = 120;
-const GIT_PUSHES: u32 = 50;
+/// Changes the same line as an edit, in the shell alone.
+const RECOLOR: &str = r#"file=apps/app-1/base/settings.yaml; rest=${rest:-$(grep -v color: $file)}
+    printf '%s\n  color: color-%s\n' "$rest" $number > $file"#;
 /// Longer than the commit window, the push and the saves, so that no two edits share one.
 const EDIT_INTERVAL: Duration = Duration::from_millis(2_500);
 /// That of the periodic work.
@@ -148,26 +150,6 @@ impl Bench {
         }
         Ok(sizes)
     }
-
-    /// Returns the milliseconds of CPU for `git commit` and `git push` of the same line, without those of the server.
-    fn measure_git(&self) -> Result<f64> {
-        let printed = self.company.run(&format!(
-            r#"git switch --quiet --create baseline; file=apps/app-1/base/settings.yaml; rest=$(grep -v color: $file)
-            for number in $(seq {GIT_PUSHES}); do
-              printf '%s\n  color: color-%s\n' "$rest" $number > $file
-              git commit --quiet -m 'Change the color' $file; git push --quiet origin baseline
-            done
-            times; git switch --quiet main"#
-        ))?;
-        // The user and the system time of the shell's children, such as `0m1.5s`.
-        let times = printed.lines().nth(1).context("no times")?.split(' ');
-        let seconds = times.map(|time| {
-            let (minutes, seconds) = time.trim_end_matches('s').split_once('m')?;
-            Some(minutes.parse::<f64>().ok()? * 60.0 + seconds.parse::<f64>().ok()?)
-        });
-        let seconds: Option<f64> = seconds.sum();
-        Ok(seconds.context("unknown times")? * 1000.0 / f64::from(GIT_PUSHES))
-    }
 }
 
 #[test]
@@ -179,7 +161,7 @@ fn benchmark_an_edit_among_few_and_many_records() -> Result<()> {
     let (&few, larger) = counts.split_first().context("no counts")?;
     let mut bench = Bench::start()?;
 
-    let git = bench.measure_git()?;
+    let git = bench.company.cpu_of_commits(RECOLOR)?;
     let first = bench.measure(few);
     let first = bench.company.explain(first)?;
     println!(

@@ -357,7 +357,7 @@ fn measure(count: usize) -> Result<[f64; 4]> {
     let before = company.env.operator()?.usage()?;
     for number in 1..=EDITS as usize {
         let color = format!("color-{number}-");
-        company.edit(&recolor(number, &color), &color, "apps/")?;
+        company.edit(&recolor(number % count, &color), &color, "apps/")?;
     }
     let after = company.env.operator()?.usage()?;
     let per_edit = after.cpu_time.saturating_sub(before.cpu_time) / EDITS;
@@ -371,8 +371,8 @@ fn measure(count: usize) -> Result<[f64; 4]> {
 
 #[test]
 #[ignore = "bench applications"]
-fn benchmark_30_and_300_applications() -> Result<()> {
-    let (few, many) = (measure(30)?, measure(300)?);
+fn benchmark_10_and_300_applications() -> Result<()> {
+    let (few, many) = (measure(10)?, measure(300)?);
     let names = [
         "watches",
         "seconds to Ready",
@@ -381,7 +381,7 @@ fn benchmark_30_and_300_applications() -> Result<()> {
     ];
     for ((name, few), many) in names.iter().zip(few).zip(many) {
         println!(
-            "{name}: {few:.1} with 30 applications, {many:.1} with 300 ({:.1} times)",
+            "{name}: {few:.1} with 10 applications, {many:.1} with 300 ({:.1} times)",
             many / few
         );
     }

@@ -5,6 +5,7 @@
 //! `score` compares the
 //! answers with the expected failures. `review` adds a protected branch. On the same site, `keep_live` tries
 //! `spec.keepLive`, `undo` takes each edit back, and `texts` gives special characters to the places of `layouts`.
+//! `render_costs` is a benchmark.
 
 mod action;
 mod actions;
@@ -17,6 +18,7 @@ mod oracle;
 mod pull;
 mod records;
 mod render;
+mod render_costs;
 mod reports;
 mod results;
 mod review;

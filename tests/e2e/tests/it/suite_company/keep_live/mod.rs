@@ -6,7 +6,7 @@
 mod benchmark;
 mod reviews;
 mod rollbacks;
-mod steps;
+pub(super) mod steps;
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;

@@ -13,12 +13,15 @@ use crate::suite_company::cluster::{items, text};
 use crate::suite_company::site::Site;
 
 /// Returns a row that only stands for its copy of an application.
-pub(super) const fn application(name: &'static str, original: Application) -> Action {
+pub(in crate::suite_company) const fn application(
+    name: &'static str,
+    original: Application,
+) -> Action {
     row(name, original, &[], Outcome::Kept, Effect::Gone(""))
 }
 
 impl Site {
-    pub(super) fn configure(&self, timeout: &str, window: &str) -> Result<()> {
+    pub(in crate::suite_company) fn configure(&self, timeout: &str, window: &str) -> Result<()> {
         let window = json!({"idleTimeout": window, "maxDuration": "10m"});
         let spec = json!({"keepLive": {"timeout": timeout}, "commit": {"window": window}});
         self.patch_target(&spec, true)?;
