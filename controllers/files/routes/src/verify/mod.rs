@@ -20,7 +20,7 @@ use deployed::Change;
 use kustomize::Cache;
 use kustomize::overlay::Overlay;
 use manifests::{Folder, Intent, Outcome, Policy};
-use model::{FileTree, ReadError};
+use model::{FileTree, ReadError, RepoPath};
 
 pub use self::builds::says_the_same;
 pub use self::goal::{Goal, ObjectEdit};
@@ -55,11 +55,7 @@ pub fn verify(
         return Ok(Vec::new());
     };
     let of_files = |obstacle: Obstacle| Ok(vec![Rejection::Files(obstacle)]);
-    let mut content = proposal
-        .files
-        .keys()
-        .filter(|it| !SUPPORT_FILES.contains(&it.file_name()));
-    if let Some(obstacle) = content.find_map(|it| site.obstacle_to(it)) {
+    if let Some(obstacle) = proposal.files.keys().find_map(|it| obstacle_to(site, it)) {
         return of_files(obstacle);
     }
 
@@ -80,6 +76,16 @@ pub fn verify(
         allows: proposal.allows,
     };
     stage.verify(goal, helm, cache)
+}
+
+/// Returns why the target does not write a file.
+fn obstacle_to(site: Site<'_>, file: &RepoPath) -> Option<Obstacle> {
+    // An overlay outside of the folder that may be edited may also get a patch.
+    let mut inputs = site.policy.inputs_beside.iter();
+    let is_new_beside_input =
+        site.tree.files.get(file).is_none() && inputs.any(|it| it.parent().contains(file));
+    let is_exempt = is_new_beside_input || SUPPORT_FILES.contains(&file.file_name());
+    site.obstacle_to(file).filter(|_| !is_exempt)
 }
 
 /// Verifies a plan of documents alone, if people own its folder.

@@ -5,8 +5,8 @@ use manifests::plan::{ObjectDecision, Rejected};
 use manifests::{Decision, Mode, TypeCatalog};
 use model::applier_build::Overrides;
 use model::{
-    ApplierBuild, ApplierOwner, FilesInMemory, FolderPath, ObjectName, RepoPath, ResourceId,
-    Sensitivity, Sharing, TypeId,
+    ApplierBuild, ApplierOwner, FilesInMemory, FolderPath, ObjectName, ResourceId, Sensitivity,
+    Sharing, TypeId,
 };
 use serde_json::json;
 
