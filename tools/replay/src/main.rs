@@ -73,6 +73,9 @@ struct Arguments {
     /// Replay no edit, and compare the product's render of each applier with that of the real programs.
     #[arg(long, conflicts_with = "diff")]
     chains: bool,
+    /// Also write the product's render to this file, as a JSON list. It may have the repository's Secrets.
+    #[arg(long, value_name = "FILE", requires = "chains")]
+    objects: Option<PathBuf>,
     /// Keep the output of kustomize and Helm here for later runs. It may have the repository's Secrets.
     #[arg(long, value_name = "DIRECTORY")]
     cache: Option<PathBuf>,
@@ -120,6 +123,10 @@ fn run(arguments: &Arguments) -> Result<()> {
             judged.with_context(|| format!("cannot render {}", commit.id))?;
         }
         print!("{tally}");
+        if let Some(file) = &arguments.objects {
+            let written = std::fs::write(file, serde_json::to_vec(&tally.objects)?);
+            written.with_context(|| format!("cannot write {}", file.display()))?;
+        }
         return Ok(());
     }
 

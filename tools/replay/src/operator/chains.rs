@@ -27,6 +27,8 @@ pub(crate) struct Tally {
     unknown: usize,
     /// Each with its first field.
     differing: Vec<String>,
+    /// What the chains give of the objects that the real programs have.
+    pub(crate) objects: Vec<serde_json::Value>,
 }
 
 impl Operator<'_> {
@@ -136,6 +138,7 @@ impl Tally {
             let is_it = |it: &mut Object| ["", &id.namespace].contains(&it.id.namespace.as_str());
             let own = named.extract_if(.., is_it).next();
             let own = own.and_then(|it| Object::new(it.value, &id.namespace));
+            self.objects.extend(own.iter().map(|it| it.value.clone()));
             match own.map(|own| first_difference(&own, object)) {
                 Some(None) => self.agreeing += 1,
                 Some(Some(field)) if deployed.is_exact() => {

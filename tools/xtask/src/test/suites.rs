@@ -130,6 +130,10 @@ pub(super) static ALL: &[Shard] = &[
         Tests("e2e", "suite_company::texts::", &[("TEXTS_SEED", Seed(1))]),
         Tests("e2e", "suite_company::pull::", &[]), Tests("e2e", "suite_company::undo::", &[]),
     ] },
+    Shard { name: "company/chains", tier: Due, minutes: 5, crates: COMPANY,
+        about: "what Flux and Argo CD deploy, against the product's own render", steps: &[
+        Program("ip", "iproute2"), FLUX, ARGO_CD, Tests("e2e", "suite_company::chains::", &[]),
+    ] },
     Shard { name: "flux/applications", tier: Due, minutes: 12, crates: APPLIERS,
         about: "the examples, the guides and one target for many applications, beside Flux", steps: &[
         Program("ip", "iproute2"), FLUX,

@@ -5,12 +5,13 @@
 //! `score` compares the
 //! answers with the expected failures. `review` adds a protected branch. On the same site, `keep_live` tries
 //! `spec.keepLive`, `undo` takes each edit back, and `texts` gives special characters to the places of `layouts`.
-//! `render_costs` is a benchmark.
+//! `chains` compares the product's renders with the cluster, and `render_costs` is a benchmark.
 
 mod action;
 mod actions;
 mod applier;
 mod barrier;
+mod chains;
 mod cluster;
 mod keep_live;
 mod layouts;
