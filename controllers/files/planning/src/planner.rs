@@ -316,19 +316,21 @@ impl<'a> Planner<'a> {
 
     /// Plans the doubted fields alone, because only a plan compares encrypted values.
     fn try_doubts(&mut self, policy: &Policy) -> Result<Option<Outcome>, ReadError> {
-        let inputs = Inputs {
-            intents: self
-                .doubts
-                .iter()
-                .map(|it| Intent::Upsert(Arc::clone(&it.object)))
-                .collect(),
-            policy: Cow::Borrowed(policy),
-            unlisted: Vec::new(),
-            omitted_counts: BTreeMap::new(),
-        };
-        (!self.doubts.is_empty())
-            .then(|| self.pass(&inputs))
-            .transpose()
+        if self.doubts.is_empty() {
+            return Ok(None);
+        }
+        let doubted = self.doubts.iter().map(|it| Arc::clone(&it.object));
+        let intents = Vec::from_iter(doubted.map(Intent::Upsert));
+        let trial = verify::documents(
+            (self.folder, self.tree, policy),
+            &intents,
+            |folder, policy| {
+                let keys = self.encryption.as_mut().map(EncryptionContext::reborrow);
+                let mode = (self.mode)(folder);
+                manifests::plan(folder, self.tree, &intents, policy, mode, keys)
+            },
+        );
+        trial.map(Some)
     }
 
     /// Plans again without the writes that reveal a secret or remove too much, and returns their reports.

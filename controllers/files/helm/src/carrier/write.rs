@@ -323,20 +323,13 @@ impl Workspace<'_> {
             Some(fields),
         )));
         let (mut folder, intents) = (self.folder.clone(), [intent]);
-        let outcome = loop {
-            let mut outcome = manifests::plan(
-                &mut folder,
-                self.tree,
-                &intents,
-                &policy,
-                Mode::Preview,
-                None,
-            )?;
-            let found = verify::documents(&mut folder, self.tree, &policy, &intents, &outcome)?;
-            if !verify::reject(found, &mut outcome, &mut policy.rejected) {
-                break outcome;
-            }
-        };
+        let outcome = verify::documents(
+            (&mut folder, self.tree, &policy),
+            &intents,
+            |folder, policy| {
+                manifests::plan(folder, self.tree, &intents, policy, Mode::Preview, None)
+            },
+        )?;
 
         let omitted = outcome.differences.omitted.values();
         let refusal = outcome.refusals().chain(omitted).next().cloned();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use manifests::plan::{EncryptReason, EncryptionContext};
 use manifests::{Decision, Intent, Mode, Outcome, Policy};
 use model::{Edit, FieldPath, ReadError, ResourceId};
+use routes::verify;
 
 use super::Tip;
 use super::sides::{Case, Fields, Sides};
@@ -79,8 +80,15 @@ fn try_fields(
         return Ok(());
     }
 
-    let keys = tip.keys.as_mut().map(EncryptionContext::reborrow);
-    let outcome = manifests::plan(tip.folder, tip.tree, &intents, policy, Mode::Apply, keys)?;
+    // The files may agree with a removal that their applier undoes.
+    let outcome = verify::documents(
+        (tip.folder, tip.tree, policy),
+        &intents,
+        |folder, policy| {
+            let keys = tip.keys.as_mut().map(EncryptionContext::reborrow);
+            manifests::plan(folder, tip.tree, &intents, policy, Mode::Apply, keys)
+        },
+    )?;
     for (id, fields) in tried {
         take(fields, result(&outcome, id));
     }

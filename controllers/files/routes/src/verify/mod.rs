@@ -16,6 +16,8 @@ pub(crate) mod settings;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
+
 use deployed::Change;
 use kustomize::Cache;
 use kustomize::overlay::Overlay;
@@ -88,27 +90,36 @@ fn obstacle_to(site: Site<'_>, file: &RepoPath) -> Option<Obstacle> {
     site.obstacle_to(file).filter(|_| !is_exempt)
 }
 
-/// Verifies a plan of documents alone, if people own its folder.
+/// Runs a plan of documents alone and, if people own its folder, again without what does not verify.
 ///
 /// # Errors
 /// Fails if a file cannot be read.
 pub fn documents(
-    folder: &mut Folder,
-    tree: FileTree<'_>,
-    policy: &Policy,
+    (folder, tree, policy): (&mut Folder, FileTree<'_>, &Policy),
     intents: &[Intent],
-    outcome: &Outcome,
-) -> Result<Vec<Rejection>, ReadError> {
-    if !policy.is_owned() {
-        return Ok(Vec::new());
+    mut plan: impl FnMut(&mut Folder, &Policy) -> Result<Outcome, ReadError>,
+) -> Result<Outcome, ReadError> {
+    let (mut policy, mut rejected) = (Cow::Borrowed(policy), policy.rejected.clone());
+    loop {
+        let mut outcome = plan(folder, &policy)?;
+        if !policy.is_owned() {
+            return Ok(outcome);
+        }
+        let (goal, files) = (
+            Goal::of_plan(intents, &outcome, &policy),
+            outcome.contents(),
+        );
+        let proposal = Proposal {
+            files: &files,
+            proven: &files,
+            allows: &|_| false,
+        };
+        let found = in_folder((folder, tree, &policy), None, &goal, proposal)?;
+        if !reject(found, &mut outcome, &mut rejected) {
+            return Ok(outcome);
+        }
+        policy.to_mut().rejected.clone_from(&rejected);
     }
-    let (goal, files) = (Goal::of_plan(intents, outcome, policy), outcome.contents());
-    let proposal = Proposal {
-        files: &files,
-        proven: &files,
-        allows: &|_| false,
-    };
-    in_folder((folder, tree, policy), None, &goal, proposal)
 }
 
 /// Like [`verify`], with the readers and the cache of a folder.

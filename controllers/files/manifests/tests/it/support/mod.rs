@@ -165,25 +165,24 @@ impl TestRepo {
                 *byte = state.to_be_bytes()[0];
             }
         };
-        let (mut folder, mut policy) =
-            (Folder::new(self.policy.folder.clone()), self.policy.clone());
-        let tree = self.files.tree();
-        loop {
-            let keys = self
-                .encryption
-                .as_ref()
-                .map(|encryption| EncryptionContext {
-                    encryption,
-                    random: &mut random,
-                    now: 1_795_996_800_000 + self.draws * 1000,
-                });
-            let mut outcome = plan(&mut folder, tree, intents, &policy, mode, keys).unwrap();
-            // The verifier steers the plan of a folder that people own.
-            let found = routes::verify::documents(&mut folder, tree, &policy, intents, &outcome);
-            if !routes::verify::reject(found.unwrap(), &mut outcome, &mut policy.rejected) {
-                return outcome;
-            }
-        }
+        let (mut folder, tree) = (Folder::new(self.policy.folder.clone()), self.files.tree());
+        // The verifier steers the plan of a folder that people own.
+        let outcome = routes::verify::documents(
+            (&mut folder, tree, &self.policy),
+            intents,
+            |folder, policy| {
+                let keys = self
+                    .encryption
+                    .as_ref()
+                    .map(|encryption| EncryptionContext {
+                        encryption,
+                        random: &mut random,
+                        now: 1_795_996_800_000 + self.draws * 1000,
+                    });
+                plan(folder, tree, intents, policy, mode, keys)
+            },
+        );
+        outcome.unwrap()
     }
 
     /// Plans and commits. Asserts that a preview makes the same decisions and that the plan is idempotent.
