@@ -117,7 +117,7 @@ impl Bench {
 
         let name = action.name;
         let script = self.site.company.cpu_of_commits(&format!(
-            "sed -i s/level-{name}-[0-9]*-/level-{name}-0$number-/ $(git grep -l level-{name} apps/{name}); {render} > /dev/null"
+            "sed -i s/level-{name}-[0-9]*-/level-{name}-0$number-/ $(git grep -l level-{name}); {render} > /dev/null"
         ))?;
         let (cpu, edits) = (cpu.as_secs_f64() * 1000.0, f64::from(EDITS));
         println!(
