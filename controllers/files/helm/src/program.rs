@@ -260,12 +260,13 @@ impl RenderRequest<'_> {
         if !self.is_as_in_git || error.is_empty() {
             return;
         }
-        let mut all = yaml::values(&chart.defaults).unwrap_or_default();
-        all.push(self.values.all());
-        let mut secrets = all.iter().flat_map(possible_secrets);
-        // Helm may cut a value short, or escape its end.
-        let quotes_secret = secrets.any(|it| error.contains(&format!("{it:.QUOTED_LENGTH$}")));
-        if quotes_secret || !self.values.hidden.is_null() {
+        // A template can encode a value, so no search of the error would find it.
+        let has_secret =
+            !self.values.hidden.is_null() || !possible_secrets(&self.values.all()).is_empty();
+        // Most charts have a placeholder among their defaults. Helm may cut it short, or escape its end.
+        let defaults = yaml::values(&chart.defaults).unwrap_or_default();
+        let mut placeholders = defaults.iter().flat_map(possible_secrets);
+        if has_secret || placeholders.any(|it| error.contains(&format!("{it:.QUOTED_LENGTH$}"))) {
             return failure.message.push_str(UNSHOWN);
         }
         let lines = error.lines().map(str::trim);
@@ -321,14 +322,14 @@ impl Failure {
 #[test]
 fn helms_error_is_shown_only_if_it_cannot_quote_a_secret() {
     use serde_json::json;
-    let explained = |error: &str, hidden: Value, is_as_in_git| {
+    let explained = |error: &str, [layer, hidden]: [Value; 2], is_as_in_git| {
         let request = RenderRequest {
             release: &ReleaseName {
                 namespace: "shop".to_owned(),
                 name: "web".to_owned(),
             },
             values: &Values {
-                layers: vec![json!({"password": "correct-horse"})],
+                layers: vec![layer],
                 parameters: Vec::new(),
                 hidden,
             },
@@ -352,13 +353,20 @@ fn helms_error_is_shown_only_if_it_cannot_quote_a_secret() {
     let error =
         "Error: at web.yaml:3\n  a host is required\n\nUse --debug flag to render out invalid YAML";
     let unshown = format!("it fails{UNSHOWN}");
+    let plain = || [json!({"replicas": 2}), Value::Null];
     assert_eq!(
-        explained(error, Value::Null, true),
+        explained(error, plain(), true),
         "it fails: at web.yaml:3 a host is required"
     );
-    assert_eq!(explained(error, Value::Null, false), "it fails");
-    assert_eq!(explained(error, json!({"host": "db"}), true), unshown);
-    for quote in ["Error: correct-horse is short", "Error: 'batter…' is weak"] {
-        assert_eq!(explained(quote, Value::Null, true), unshown);
+    assert_eq!(explained(error, plain(), false), "it fails");
+    assert_eq!(
+        explained("Error: 'batter…' is weak", plain(), true),
+        unshown
+    );
+    for values in [
+        [json!({}), json!({"host": "db"})],
+        [json!({"password": "correct-horse"}), Value::Null],
+    ] {
+        assert_eq!(explained(error, values, true), unshown);
     }
 }
