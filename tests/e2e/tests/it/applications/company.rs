@@ -200,11 +200,11 @@ impl Company {
     /// branch, without those of the server.
     pub(crate) fn cpu_of_commits(&self, script: &str) -> Result<f64> {
         const PUSHES: u32 = 50;
-        self.run("git switch --quiet --force-create baseline")?;
+        self.run("git switch --quiet --create baseline-$(git rev-parse --short HEAD)")?;
         let printed = self.run(&format!(
             "for number in $(seq {PUSHES}); do
               {script}
-              git commit --quiet --all -m 'Change a line'; git push --quiet --force origin baseline
+              git commit --quiet --all -m 'Change a line'; git push --quiet origin HEAD
             done
             times; git switch --quiet main"
         ))?;
