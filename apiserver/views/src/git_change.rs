@@ -268,6 +268,7 @@ fn status(entry: &Entry, content: Content, is_copy: bool, is_lost: bool) -> Stat
             true => entry.side_effects().to_vec(),
             false => Vec::new(),
         },
+        image_policy: entry.image_policy().filter(|_| is_shown).map(str::to_owned),
         pull_request_url: proposal.and_then(|it| it.url.as_deref()).map(str::to_owned),
         reason: sum.reason,
         issue: sum.issue,

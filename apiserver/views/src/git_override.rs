@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use aggregation::openapi::schema_of;
 use aggregation::{Column, Definition, Object, Resource, Scope, Snapshot, Verb};
-use crds::views::overrides::{Owner, Spec, Status};
+use crds::views::overrides::{Hidden, Owner, Spec, Status};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::overrides::{APPLIER_FAILS, Override};
@@ -163,6 +163,10 @@ fn body(target: &TargetKey, found: &Override, applier_fails: bool, is_copy: bool
             blocking: applier_fails || found.is_in_the_way(),
             file: found.file.to_string(),
             line: found.line,
+            hidden: found.hidden.clone().map(|it| Hidden {
+                recorded: it.recorded,
+                current: it.current,
+            }),
             message: found.message(),
             remedy: match applier_fails && !found.is_in_the_way() {
                 true => APPLIER_FAILS.to_owned(),

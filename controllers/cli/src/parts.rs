@@ -86,6 +86,7 @@ fn status_of(field: &FieldStatus, edit: &Status, is_whole_edit: bool) -> Status 
         remedy: field.remedy.clone(),
         kept_until: edit.kept_until.clone().filter(|_| is_protected),
         pull_request_url: edit.pull_request_url.clone().filter(|_| has_commit),
+        image_policy: edit.image_policy.clone().filter(|_| has_commit),
         side_effects: match has_commit {
             true => edit.side_effects.clone(),
             false => Vec::new(),

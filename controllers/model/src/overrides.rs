@@ -23,6 +23,8 @@ pub enum OverrideState {
     Stale,
     /// Its object, container or list item is gone.
     Orphaned,
+    /// Its list item has another index than its operation names.
+    Moved,
     /// It names a tag that is no longer deployed.
     Lapsed,
     /// The deployment cannot be rendered.
@@ -37,6 +39,7 @@ impl OverrideState {
             Self::Superseded => "Superseded",
             Self::Stale => "Stale",
             Self::Orphaned => "Orphaned",
+            Self::Moved => "Moved",
             Self::Lapsed => "Lapsed",
             Self::Unknown => "Unknown",
         }
@@ -71,7 +74,16 @@ impl fmt::Display for Lines {
     }
 }
 
-/// An override of one object's field, or of one release's value. It names no value.
+/// A version, a replica count or a resource quantity that an override hides.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Hidden {
+    /// As its record spells the value that it hid at first.
+    pub recorded: String,
+    /// As JSON.
+    pub current: String,
+}
+
+/// An override of one object's field, or of one release's value. Its messages name no value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Override {
     pub file: RepoPath,
@@ -82,6 +94,15 @@ pub struct Override {
     pub state: OverrideState,
     /// Whether the build or the apply fails because of it.
     pub stops_applier: bool,
+    /// Whether it deploys a container or another list item that Git has dropped.
+    #[serde(default)]
+    pub keeps_item: bool,
+    /// Whether the release that supersedes it has a lower version.
+    #[serde(default)]
+    pub hides_lower_version: bool,
+    /// Only if that has changed since.
+    #[serde(default)]
+    pub hidden: Option<Hidden>,
     /// Such as `spec.template.spec.containers[app].image`.
     pub field: String,
     /// The short name of the field, such as `image` or that of a variable.
@@ -103,7 +124,20 @@ impl Override {
 
     /// Whether it keeps a later change in Git from being deployed.
     pub fn is_in_the_way(&self) -> bool {
-        self.stops_applier || matches!(self.state, OverrideState::Stale | OverrideState::Superseded)
+        self.stops_applier
+            || self.keeps_item
+            || matches!(self.state, OverrideState::Stale | OverrideState::Superseded)
+    }
+
+    /// Says why its removal takes a fix away that nobody has replaced, if it does.
+    pub fn loss(&self) -> Option<&'static str> {
+        match self.state {
+            OverrideState::Orphaned => Some("Git has removed or renamed what it was written into"),
+            OverrideState::Superseded if self.hides_lower_version => {
+                Some("a commit has released a lower version")
+            }
+            _ => None,
+        }
     }
 
     /// Whether one of some appliers deploys it.
@@ -133,8 +167,14 @@ impl Override {
     /// Says what has become of it.
     pub fn message(&self) -> String {
         let what = match self.state {
+            OverrideState::Moved => {
+                "has moved in its list, so the override from an earlier edit makes the build fail"
+            }
             _ if self.stops_applier => {
                 "is gone from Git, and the override from an earlier edit makes the apply fail"
+            }
+            _ if self.keeps_item => {
+                "is removed or renamed in Git, but the override from an earlier edit still deploys it"
             }
             OverrideState::Needed => "has an override from an earlier edit",
             OverrideState::Redundant => {
@@ -160,6 +200,7 @@ impl Override {
     pub fn remedy(&self) -> String {
         let lines = Vec::from_iter(self.lines.iter().map(ToString::to_string)).join(" and ");
         match self.state {
+            OverrideState::Moved => format!("correct the indices in {lines}, or remove that"),
             _ if self.stops_applier => format!("remove {lines}"),
             OverrideState::Needed => format!("to end it, undo the edit or remove {lines}"),
             OverrideState::Unknown => {
@@ -179,4 +220,11 @@ impl fmt::Display for Override {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}; {}", self.message(), self.remedy())
     }
+}
+
+/// Warns an editor whose image is written to a line with the marker of this ImagePolicy.
+pub fn automation_warning(policy: &str) -> String {
+    format!(
+        "Flux's image automation will set this image again from the ImagePolicy {policy}; to keep the edit, narrow that policy or suspend the automation"
+    )
 }

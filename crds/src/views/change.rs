@@ -110,6 +110,10 @@ pub struct Status {
     /// object. One that they add is followed by (new). Only with capture: Edits.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub side_effects: Vec<String>,
+    /// The ImagePolicy, as NAMESPACE/NAME, from which Flux's image automation will set the committed line again, if you may
+    /// see the content of the object. Only with capture: Edits.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub image_policy: Option<String>,
     /// The pull request that has the commit, once the Git host has confirmed that.
     #[serde(rename = "pullRequestURL", skip_serializing_if = "Option::is_none")]
     pub pull_request_url: Option<String>,

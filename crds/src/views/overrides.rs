@@ -32,7 +32,7 @@ pub struct Owner {
 #[serde(rename_all = "camelCase")]
 pub struct Status {
     /// Needed, Redundant (Git has the same value without it), Superseded (it hides a release), Stale (it hides another
-    /// change), Orphaned (its object or list item is gone), Lapsed (it names an earlier tag) or Unknown.
+    /// change), Orphaned (its object or list item is gone), Moved (its list item has another index), Lapsed (it names an earlier tag) or Unknown.
     pub state: String,
     /// True if it keeps a later commit from being deployed, or if its applier fails.
     pub blocking: bool,
@@ -40,8 +40,19 @@ pub struct Status {
     pub file: String,
     /// The line of its comment.
     pub line: u32,
+    /// What a Stale or Superseded override hides, if that is a version, a replica count or a resource quantity.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hidden: Option<Hidden>,
     /// What has become of it.
     pub message: String,
     /// What to do.
     pub remedy: String,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct Hidden {
+    /// The value that it hid when it was written, as its comment spells it.
+    pub recorded: String,
+    /// The value that Git has without it, as JSON.
+    pub current: String,
 }

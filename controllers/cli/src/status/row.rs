@@ -93,6 +93,11 @@ impl Row {
                 status.side_effects.join(", ")
             ));
         }
+        let policy = status
+            .image_policy
+            .as_deref()
+            .filter(|_| !status.has_ended());
+        notes.extend(policy.map(model::overrides::automation_warning));
         notes.extend(self.protection());
         notes
     }

@@ -15,8 +15,8 @@ pub(crate) enum Action {
 #[derive(PartialEq)]
 pub(super) struct Step {
     pub(super) field: FieldPath,
-    from: Option<Value>,
-    to: Option<Value>,
+    pub(super) from: Option<Value>,
+    pub(super) to: Option<Value>,
 }
 
 /// Changes an object for edits that are given oldest first. Returns the fields that have changed.

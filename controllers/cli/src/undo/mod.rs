@@ -1,19 +1,20 @@
 //! `undo` and `repeat`: edit an object from the record of an earlier edit, as the user. The operator only sees an edit.
 //!
-//! `fix` chooses the edits, `obstacle` and `gap` check their records, `change` works out the new object, and `in_git`
-//! checks that Git would follow.
+//! `fix` chooses the edits, `obstacle` and `gap` check their records, `change` works out the new object, `overrides`
+//! has it follow a base that has moved on, and `in_git` checks that Git would follow.
 
 mod change;
 mod fix;
 mod gap;
 mod in_git;
 mod obstacle;
+mod overrides;
 
 use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
 use clap::Args;
-use crds::views::GitChange;
+use crds::views::{GitChange, GitOverride};
 use kube::api::{GetParams, Patch, PatchParams};
 use model::{Namespace, ObjectName, ServedType};
 use serde_json::Value;
@@ -23,6 +24,7 @@ use self::change::Step;
 use self::fix::Choice;
 pub(crate) use self::gap::Gap;
 use self::obstacle::{Names, Obstacle};
+use self::overrides::Outdated;
 use crate::cluster::{Cluster, KubeconfigFlags, Rejection, collection};
 use crate::pause::{one_object, served_type};
 use crate::{Exit, Problem, complain, print, prompt, views};
@@ -43,7 +45,7 @@ Exit codes:
   1  failed
   2  invalid input or kubeconfig
   3  nothing is changed: no such edit is known, a value is not recorded, the field has changed since,
-     the fix to undo is reverted and still on its way or only in Git,
+     its old value would become an override, the fix to undo is reverted and still on its way or only in Git,
      or the fix to repeat is still live and not committed
   4  nothing is changed, because you have not confirmed it";
 
@@ -264,6 +266,24 @@ impl Object<'_> {
         })
     }
 
+    /// Returns the overrides of its namespace. A role may lack the right to read them.
+    fn overrides(&self) -> Result<Vec<GitOverride>, Problem> {
+        let place = if self.served.namespaced {
+            self.namespace.as_str()
+        } else {
+            ""
+        };
+        match views::about(self.cluster, "gitoverrides", place) {
+            Err(error) if matches!(error.downcast_ref(), Some(Rejection(it)) if it.code == 403) => {
+                complain(
+                    "You may not list gitoverrides, so it is not checked whether Git has moved on below the fix.",
+                );
+                Ok(Vec::new())
+            }
+            all => Ok(all?),
+        }
+    }
+
     /// Shows the change, asks, and patches the version that it has read. `disagreement` says why Git would not follow
     /// these steps from a live object.
     fn change(
@@ -278,18 +298,28 @@ impl Object<'_> {
         let send = |request: Result<_, _>| self.cluster.request(request?);
         let edits = Vec::from_iter(edits.iter().map(|it| &it.spec));
 
+        let overrides = match action {
+            Action::Undo => self.overrides()?,
+            Action::Repeat => Vec::new(),
+        };
+
         let mut shown = None;
         for _ in 0..MAX_ATTEMPTS {
             let live = send(objects.get(name, &GetParams::default()))
                 .map_err(|error| error.context(format!("cannot read {operand} in {namespace}")))?;
             let mut wanted = live.clone();
-            let steps = match change::apply(&mut wanted, &edits, action) {
+            let mut steps = match change::apply(&mut wanted, &edits, action) {
                 Ok(steps) => steps,
                 Err(reason) => return Ok(stop(&format!("{reason}; use kubectl edit"))),
             };
             if let Some(reason) = disagreement(&live, &steps) {
                 return Ok(stop(&reason));
             }
+            let notes =
+                match Outdated::of(overrides.clone(), &live).follow_git(&mut wanted, &mut steps) {
+                    Ok(notes) => notes,
+                    Err(reason) => return Ok(stop(&reason)),
+                };
             if steps.is_empty() {
                 return print(&format!("{operand} unchanged\n")).map(|()| Exit::Fine);
             }
@@ -297,6 +327,9 @@ impl Object<'_> {
                 return Ok(stop("somebody has changed those fields meanwhile"));
             }
             if shown.is_none() {
+                for note in notes {
+                    complain(&note.replace(char::is_control, " "));
+                }
                 print(&change::preview(&steps))?;
                 let question = format!(
                     "Change {operand} in {namespace} at {}? [y/N] ",

@@ -83,18 +83,29 @@ impl<'r> AutomatedValues<'r> {
 
     /// Returns the image of each such field; `None` for a field that is no image.
     pub fn overridden_images(&self, later: &AutomatedValues<'_>) -> Vec<Option<&str>> {
-        let image = |value: &AutomatedValue| {
-            let node = value
-                .path
-                .iter()
-                .try_fold(&self.object.node, |node, step| match step {
-                    Step::Key(key) => node.get(key),
-                    Step::Item(at) => node.items()?.get(*at),
-                });
-            let is_image = matches!(value.path.last(), Some(Step::Key(key)) if key == "image");
-            node?.as_str().filter(|_| is_image)
-        };
-        self.overridden(later).into_iter().map(image).collect()
+        let overridden = self.overridden(later).into_iter();
+        overridden.map(|it| self.image(it)).collect()
+    }
+
+    /// Returns each such image that a later render of the object has changed, as it was and as it is.
+    pub fn changed_images(&self, later: &Rendered) -> Vec<[String; 2]> {
+        let later = later.node.to_value();
+        let changed = self.values.iter().filter_map(|value| {
+            let old = self.image(value)?;
+            let new = counterpart(&self.object.node, &later, &value.path)?.as_str()?;
+            (old != new).then(|| [old, new].map(str::to_owned))
+        });
+        changed.collect()
+    }
+
+    fn image(&self, value: &AutomatedValue) -> Option<&str> {
+        let mut steps = value.path.iter();
+        let node = steps.try_fold(&self.object.node, |node, step| match step {
+            Step::Key(key) => node.get(key),
+            Step::Item(at) => node.items()?.get(*at),
+        });
+        let is_image = matches!(value.path.last(), Some(Step::Key(key)) if key == "image");
+        node?.as_str().filter(|_| is_image)
     }
 
     fn overridden(&self, later: &AutomatedValues<'_>) -> Vec<&AutomatedValue> {
@@ -117,6 +128,36 @@ impl<'r> AutomatedValues<'r> {
             }
         }
         overridden
+    }
+}
+
+/// A line with a marker that an edit has changed, and that the automation will therefore set again.
+pub struct ChangedLine<'t> {
+    pub old: &'t str,
+    pub new: &'t str,
+}
+
+impl<'t> ChangedLine<'t> {
+    /// Finds them in two versions of a file.
+    pub fn all(before: &'t str, after: &'t str) -> Vec<Self> {
+        let marked = |text: &'t str| Vec::from_iter(text.lines().filter(|it| it.contains(MARKER)));
+        let (old, new) = (marked(before), marked(after));
+        let is_paired = old.len() == new.len();
+        let lines = old.into_iter().zip(new).map(|(old, new)| Self { old, new });
+        lines.filter(|it| is_paired && it.old != it.new).collect()
+    }
+
+    /// Returns the new value. A line whose key is gone has none.
+    pub fn value(&self) -> Option<&'t str> {
+        let (_, value) = self.new.split('#').next()?.split_once(": ")?;
+        Some(value.trim().trim_matches(['"', '\''])).filter(|it| !it.is_empty())
+    }
+
+    /// Returns the ImagePolicy, as `NAMESPACE/NAME`.
+    pub fn policy(&self) -> Option<String> {
+        let (_, rest) = self.new.split_once(MARKER)?;
+        let mut parts = rest.split('"').nth(1)?.split(':');
+        Some(format!("{}/{}", parts.next()?, parts.next()?))
     }
 }
 

@@ -19,7 +19,8 @@ const UNORDERED: [&str; 7] = [
     "volumes",
 ];
 
-/// Gives such lists of an object the order that they have in its render. New items come last.
+/// Gives such lists of an object the order that they have in its render. New items come last. Variables get that order
+/// too, unless a `$(NAME)` depends on theirs.
 pub fn keep_order(rendered: &Value, wanted: &mut Value) {
     if let Some(type_) = rendered["apiVersion"]
         .as_str()
@@ -74,6 +75,11 @@ fn sort_below(
                     .position(|old| keys.iter().all(|key| old[key] == item[key]))
             };
 
+            if matches!(path, [.., Step::Key(key)] if key == "env")
+                && let Some(ordered) = crate::env::ordered_like(rendered, items)
+            {
+                *items = ordered;
+            }
             if matches!(path, [.., Step::Key(key)] if UNORDERED.contains(&key.as_str())) {
                 // An item whose key changes keeps its place.
                 let mut ranked = Vec::from_iter(

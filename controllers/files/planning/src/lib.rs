@@ -10,6 +10,7 @@
 //!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
 
+mod automation;
 mod autoscalers;
 pub mod chain;
 mod charts;

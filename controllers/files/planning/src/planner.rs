@@ -18,7 +18,7 @@ use crate::guard::{SecretGuard, Withheld, leave_out};
 use crate::parents::Parents;
 use crate::questions::{Cluster, Inputs, Question};
 use crate::secrets::Secrets;
-use crate::{overrides, pause, references, removals, settings};
+use crate::{automation, overrides, pause, references, removals, settings};
 
 /// The files and the options of one plan.
 pub struct Planner<'a> {
@@ -244,6 +244,7 @@ impl<'a> Planner<'a> {
         }
 
         references::warn_of_missing(self, policy, &mut outcome)?;
+        automation::warn(self.tree, intents, &mut outcome)?;
         secrets.mask(self, (intents, policy), &mut outcome)?;
         if let Some(guard) = self.guard {
             guard.redact(&mut outcome);

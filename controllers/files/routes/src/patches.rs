@@ -148,7 +148,7 @@ fn changed_entries(tree: FileTree<'_>, key: ObjectKey, edit: &Normalizer) -> Opt
         object: key,
         wanted: rendered.node.to_value(),
         names_namespace: None,
-        normalizer: edit.clone(),
+        normalizer: edit.ignoring_order(),
     };
     let nothing = BTreeSet::new();
     let scope = Scope::new(&root, PatchMode::Author)

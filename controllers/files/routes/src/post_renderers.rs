@@ -3,6 +3,7 @@
 use kustomize::change::Normalizer;
 use kustomize::{self, Cache, Render};
 use model::FolderPath;
+use model::fields::{copy_fields, diff_by_name};
 use serde_json::{Value, json};
 
 use crate::is_own_patch;
@@ -153,13 +154,15 @@ impl PostRenderers {
         };
 
         let mut before = self.apply(objects)?;
-        let wanted = edit(&before.remove(position));
+        let unedited = before.remove(position);
+        let wanted = edit(&unedited);
+        let fields = diff_by_name(&unedited, &wanted);
         let [kind, name] = [&wanted["kind"], &wanted["metadata"]["name"]].map(Value::as_str);
         let candidates = with_patch(
             patches(&renderer),
             (kind?, [name?; 2]),
             &mut |entries| Some(with_entries(entries).apply(objects)?.swap_remove(position)),
-            &Normalizer::new(move |rendered, wanted| *wanted = edit(rendered)),
+            &Normalizer::new(move |rendered, wanted| copy_fields(wanted, &edit(rendered), &fields)),
         );
         candidates.iter().map(|it| with_entries(it)).find(|it| {
             it.apply(objects).is_some_and(|mut after| {

@@ -194,14 +194,18 @@ fn our_post_renderer_follows_those_of_people_and_goes_with_its_last_field() {
 }
 
 #[test]
-fn a_post_renderer_may_move_its_variable_to_the_front() {
+fn a_post_renderer_keeps_its_earlier_fix_and_the_order_of_variables() {
     let env = json!([{"name": "LEVEL", "value": "info"}, {"name": "POOL", "value": "small"}]);
     let template = json!({"spec": {"containers": [{"name": "web", "env": env}]}});
     let web = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": {"template": template}});
-    let edited = PostRenderers::default().with_edit((&[web], 0), |rendered| {
-        serde_json::from_str(&rendered.to_string().replace("small", "large")).unwrap()
-    });
-    assert!(edited.unwrap().own_patches().to_string().contains("large"));
+    let (mut renderers, mut live, chart) = (PostRenderers::default(), web.clone(), [web]);
+    for (old, new) in [("small", "$(LEVEL)-pool"), ("info", "debug")] {
+        let edit = move |it: &Value| -> Value {
+            serde_json::from_str(&it.to_string().replace(old, new)).unwrap()
+        };
+        (renderers, live) = (renderers.with_edit((&chart, 0), edit).unwrap(), edit(&live));
+        assert_eq!(renderers.apply(&chart), Some(vec![live.clone()]));
+    }
 }
 
 fn special_text() -> impl Strategy<Value = String> {

@@ -144,6 +144,9 @@ pub struct CycleOutcome {
     /// The cleanups that the host has answered.
     #[serde(default)]
     pub cleanups: Vec<CleanupOutcome>,
+    /// The fixes that a cleanup has removed, and whose old values have returned.
+    #[serde(default)]
+    pub dropped_fixes: Vec<DroppedFix>,
     /// Whether a cleanup is due, or has been pushed and is not fetched yet.
     #[serde(default)]
     pub wants_next_cycle: bool,
@@ -151,11 +154,22 @@ pub struct CycleOutcome {
     pub cycle_error: Option<CycleError>,
 }
 
-/// A commit that removes overrides.
+/// An override that would apply again, and is not restored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DroppedFix {
+    pub target: TargetKey,
+    pub report: model::overrides::Override,
+    /// The commit that has removed it.
+    pub cleanup: CommitId,
+}
+
+/// A commit that removes, renumbers or restores overrides.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CleanupOutcome {
     pub target: TargetKey,
     pub overrides: Vec<model::overrides::Override>,
+    #[serde(default)]
+    pub is_restoration: bool,
     /// The commit, or the words with which the host has refused it.
     pub result: Result<CommitId, String>,
 }
@@ -354,6 +368,9 @@ pub struct Details {
     /// The warnings about workloads that now need an object which Git does not have.
     #[serde(default)]
     pub missing_references: Vec<String>,
+    /// The objects whose edits go to a line that Flux's image automation sets again, each with that ImagePolicy.
+    #[serde(default, with = "crate::record::as_pairs")]
+    pub image_policies: BTreeMap<ResourceId, String>,
 }
 
 impl Details {

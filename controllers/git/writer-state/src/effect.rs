@@ -113,7 +113,20 @@ pub struct LiveReference {
 pub enum Notice {
     StaleOverride,
     OverrideRemoved,
+    OverrideMoved,
+    OverrideRestored,
+    FixDropped,
+    AutomatedImage,
     ApplyFailed,
+}
+
+impl Notice {
+    pub fn is_warning(self) -> bool {
+        !matches!(
+            self,
+            Self::OverrideRemoved | Self::OverrideMoved | Self::OverrideRestored
+        )
+    }
 }
 
 /// Something to report to users, once.

@@ -55,6 +55,8 @@ pub struct ObjectResult {
     pub differing: Vec<FieldName>,
     pub values_file: Option<RepoPath>,
     pub side_effects: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image_policy: Option<String>,
     /// The refused fields that have the values from before their first unwritten edits again.
     #[serde(skip)]
     pub restored: Vec<FieldPath>,
@@ -90,6 +92,7 @@ impl DraftPlan {
                 differing: differing.map(|name| name.as_str().into()).collect(),
                 values_file: details.values_files.get(id).cloned(),
                 side_effects: details.side_effects.get(id).cloned().unwrap_or_default(),
+                image_policy: details.image_policies.get(id).cloned(),
                 ..ObjectResult::default()
             };
             result.add(&details.of_fields, entry);

@@ -208,27 +208,12 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
             notice, message, ..
         } => PendingEvent {
             about,
-            warning: *notice != writer::effect::Notice::OverrideRemoved,
+            warning: notice.is_warning(),
             reason: format!("{notice:?}"),
             message: message.clone(),
         },
         Occurrence::Cleanup(cleanup) => {
-            let count = cleanup.overrides.len();
-            let (reason, message) = match &cleanup.result {
-                Ok(commit) => (
-                    "OverrideRemoved",
-                    format!(
-                        "removed {count} override(s) that had ended, in commit {}",
-                        commit.short()
-                    ),
-                ),
-                Err(words) => (
-                    "CleanupRefused",
-                    format!(
-                        "the Git host refuses the removal of {count} override(s), so remove the lines that kubectl reverser status names: {words}"
-                    ),
-                ),
-            };
+            let (reason, message) = describe_cleanup(cleanup);
             PendingEvent {
                 about,
                 warning: cleanup.result.is_err(),
@@ -302,6 +287,47 @@ pub(super) fn occurrence_event(occurrence: &Occurrence, about: ObjectReference) 
                 "{count} accepted changes were not published before the GitBranch was deleted; they are still in the cluster, and a target on another GitBranch will mirror them again, without their authors"
             ),
         },
+    }
+}
+
+fn describe_cleanup(cleanup: &writer::cycle::CleanupOutcome) -> (&'static str, String) {
+    let all = &cleanup.overrides;
+    let count = all
+        .iter()
+        .filter(|it| it.state != model::overrides::OverrideState::Moved)
+        .count();
+    match (
+        cleanup.result.as_ref().map(model::CommitId::short),
+        cleanup.is_restoration,
+    ) {
+        (Ok(commit), true) => (
+            "OverrideRestored",
+            format!("restored {count} override(s) after a revert, in commit {commit}"),
+        ),
+        (Ok(commit), false) if count == 0 => (
+            "OverrideMoved",
+            format!(
+                "gave {} override(s) new indices, in commit {commit}",
+                all.len()
+            ),
+        ),
+        (Ok(commit), false) => (
+            "OverrideRemoved",
+            format!("removed {count} override(s) that had ended, in commit {commit}"),
+        ),
+        (Err(words), true) => (
+            "CleanupRefused",
+            format!(
+                "the Git host refuses to have {count} override(s) restored after a revert: {words}"
+            ),
+        ),
+        (Err(words), false) => (
+            "CleanupRefused",
+            format!(
+                "the Git host refuses the cleanup of {} override(s), so change the lines that kubectl reverser status names: {words}",
+                all.len()
+            ),
+        ),
     }
 }
 

@@ -79,6 +79,9 @@ pub struct EditReport {
     pub has_all_fields: bool,
     /// The objects in its namespace that its Helm value changes too.
     pub side_effects: Vec<String>,
+    /// The ImagePolicy from which Flux's image automation will set its line again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub image_policy: Option<String>,
 }
 
 impl std::fmt::Debug for EditReport {
@@ -210,6 +213,12 @@ impl Entry {
             (Some(edit), Some(_)) => &edit.side_effects,
             _ => &[],
         }
+    }
+
+    /// Returns the ImagePolicy that will undo its commit.
+    pub fn image_policy(&self) -> Option<&str> {
+        self.commit()
+            .and(self.edit.as_ref()?.image_policy.as_deref())
     }
 
     /// Returns whether it waits for its push or a review, or the cluster has a value of it that Git refuses or a mark

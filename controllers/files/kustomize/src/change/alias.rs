@@ -4,11 +4,11 @@
 
 use serde_json::{Map, Value};
 
-use super::delta::{Delta, Difference};
+use super::delta::{Difference, deltas, way_to_counterpart};
 use super::image::read;
 use super::text::find;
 use crate::Id;
-use crate::node::Supplier;
+use crate::node::{Node, Supplier};
 use yaml::Step;
 
 /// Nobody can register this domain, so an alias that loses its entry pulls nothing.
@@ -28,9 +28,9 @@ pub(super) struct Aliases {
 
 impl Aliases {
     /// Puts an alias in place of each differing image that an entry sets, and returns the object with them.
-    pub(super) fn of(id: &Id, deltas: &[Delta<'_>], wanted: &Value) -> (Self, Value) {
+    pub(super) fn of(id: &Id, object: &Node, wanted: &Value) -> (Self, Value) {
         let (mut aliases, mut aliased) = (Self::default(), wanted.clone());
-        for delta in deltas {
+        for delta in deltas(object, wanted) {
             let Difference::Other(node, image) = &delta.difference else {
                 continue;
             };
@@ -39,7 +39,8 @@ impl Aliases {
             else {
                 continue;
             };
-            let Some(container) = find(&mut aliased, container) else {
+            let way = way_to_counterpart(object, wanted, container);
+            let Some(container) = way.and_then(|it| find(&mut aliased, &it)) else {
                 continue;
             };
 

@@ -60,17 +60,30 @@ pub(super) fn deltas<'n>(node: &'n Node, wanted: &'n Value) -> Vec<Delta<'n>> {
 
 /// Returns the desired value for a path of the rendered object, whose list items may have moved.
 pub(crate) fn counterpart<'w>(node: &Node, wanted: &'w Value, way: &[Step]) -> Option<&'w Value> {
-    match way {
-        [] => Some(wanted),
-        [Step::Key(key), rest @ ..] => counterpart(node.get(key)?, wanted.get(key)?, rest),
-        [Step::Item(at), rest @ ..] => {
+    super::marker::at(wanted, &way_to_counterpart(node, wanted, way)?)
+}
+
+/// Returns the path of that value.
+pub(super) fn way_to_counterpart(
+    mut node: &Node,
+    mut wanted: &Value,
+    way: &[Step],
+) -> Option<Steps> {
+    let steps = way.iter().map(|step| match step {
+        Step::Key(key) => {
+            (node, wanted) = (node.get(key)?, wanted.get(key)?);
+            Some(step.clone())
+        }
+        Step::Item(at) => {
             let old: Vec<Value> = node.items()?.iter().map(Node::to_value).collect();
             let now = counterparts(&old, wanted.as_array()?)
                 .iter()
                 .position(|old| *old == Some(*at))?;
-            counterpart(&node.items()?[*at], &wanted[now], rest)
+            (node, wanted) = (&node.items()?[*at], &wanted[now]);
+            Some(Step::Item(now))
         }
-    }
+    });
+    steps.collect()
 }
 
 /// Formats a path for messages.

@@ -152,7 +152,7 @@ fn is_image(kind: &str, way: &[Step]) -> bool {
 }
 
 /// Returns the entry keys that turn one image reference into the other; `None` for a key that the entry must not have.
-pub(super) fn keys_for(
+pub(crate) fn keys_for(
     before: &ImageReference,
     after: &ImageReference,
 ) -> Vec<(String, Option<Value>)> {

@@ -68,7 +68,7 @@ pub(super) fn path_of(written: &Written) -> Steps {
 }
 
 /// Marks the overrides that an edit has added to a kustomization.
-pub(super) fn mark_entries(before: &[u8], after: &mut Vec<u8>) {
+pub(crate) fn mark_entries(before: &[u8], after: &mut Vec<u8>) {
     update(before, after, super::pin_comments::keep);
     update(before, after, |before, after| {
         mark(before, after, |old, new| {

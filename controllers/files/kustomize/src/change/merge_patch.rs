@@ -23,7 +23,7 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) 
         let items = (0..way.len()).filter(|at| matches!(way[*at], Step::Item(_)));
         lists.extend(items.map(|at| &way[..at]));
         *slot(&mut patch, object, way)? = match &delta.difference {
-            Difference::Other(_, value) | Difference::Added(value) => Value::clone(value),
+            Difference::Other(_, value) | Difference::Added(value) => without_nulls(value),
             // Kustomize tracks names in annotations of its own, which a null would remove too.
             Difference::Removed(all) if matches!(way, [Step::Key(top), Step::Key(key)] if top == "metadata" && key == "annotations") => {
                 all.fields()?
@@ -55,6 +55,17 @@ pub(super) fn merge_into(mut patch: Value, object: &Node, deltas: &[Delta<'_>]) 
         list.keep_order(slot(&mut patch, object, way)?.as_array_mut()?, way)?;
     }
     Some(patch)
+}
+
+/// A merge cannot set a null, such as one that removes a chart's default. It only creates the maps around it, and leaves
+/// that key to an operation.
+fn without_nulls(value: &Value) -> Value {
+    let Some(fields) = value.as_object() else {
+        return value.clone();
+    };
+    let set = fields.iter().filter(|(_, it)| !it.is_null());
+    set.map(|(key, it)| (key.clone(), without_nulls(it)))
+        .collect()
 }
 
 /// Gives each changed variable of a patch a null for the source that it does not use. Otherwise the API server rejects

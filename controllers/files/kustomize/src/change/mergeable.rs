@@ -13,14 +13,17 @@ use crate::node::{Content, Node};
 const MAX_COPIED_SCALARS: usize = 50;
 
 /// Returns the differences for the strategic-merge patch. Those that it cannot express are left to operations.
+/// With `has_moves`, it takes every variable, because [`moves`](super::moves) keeps the references.
 pub(super) fn mergeable<'n>(
     object: &'n Node,
     wanted: &'n Value,
     deltas: &[&Delta<'n>],
+    has_moves: bool,
 ) -> Vec<Delta<'n>> {
     let mut restated: Vec<Delta<'n>> = Vec::new();
     for delta in deltas.iter().filter(|delta| !appends_containers(delta)) {
-        let new = restate(object, wanted, delta).or_else(|| container_name(object, wanted, delta));
+        let new = restate(object, wanted, delta, has_moves)
+            .or_else(|| container_name(object, wanted, delta));
         restated.extend(new.filter(|new| restated.iter().all(|known| known.way != new.way)));
     }
     restated
@@ -64,7 +67,12 @@ fn container_name<'n>(object: &'n Node, wanted: &'n Value, delta: &Delta<'n>) ->
     })
 }
 
-fn restate<'n>(object: &'n Node, wanted: &'n Value, delta: &Delta<'n>) -> Option<Delta<'n>> {
+fn restate<'n>(
+    object: &'n Node,
+    wanted: &'n Value,
+    delta: &Delta<'n>,
+    has_moves: bool,
+) -> Option<Delta<'n>> {
     for depth in 0..=delta.way.len() {
         let item = match (delta.way.get(depth), &delta.difference) {
             (Some(Step::Item(at)), _) => Some(*at),
@@ -89,7 +97,7 @@ fn restate<'n>(object: &'n Node, wanted: &'n Value, delta: &Delta<'n>) -> Option
         {
             return None;
         }
-        if is_env(&way) {
+        if is_env(&way) && !has_moves {
             items = without_dependent_variables(nodes, wanted_items, items);
         }
         if item.is_none_or(|at| !items.contains(&Item::Kept(at))) {
@@ -185,54 +193,6 @@ pub(super) fn append_variables(delta: &mut Delta<'_>) -> bool {
     appends
 }
 
-/// Leaves out the new items that end a list of the live object. A merge would put them first, and Pods would roll again
-/// when that is applied. An operation appends them instead.
-pub(super) fn without_last_items<'n>(
-    object: &'n Node,
-    wanted: &'n Value,
-    live: &Value,
-    merged: Vec<Delta<'n>>,
-) -> Vec<Delta<'n>> {
-    let restated = merged.into_iter().filter_map(|mut delta| {
-        let (Difference::Items(list, items), Some(key)) =
-            (&mut delta.difference, appendable_key(object, &delta.way))
-        else {
-            return Some(delta);
-        };
-        let live_items = counterpart(object, live, &delta.way).and_then(Value::as_array);
-        let has_kept = items.iter().any(|item| matches!(item, Item::Kept(_)));
-        for last in live_items.into_iter().flatten().rev().filter(|_| has_kept) {
-            let is_last =
-                |item: &mut Item<'_>| matches!(item, Item::New(new) if new[key] == last[key]);
-            if items.pop_if(is_last).is_none() {
-                break;
-            }
-        }
-
-        let unchanged = (0..list.items().map_or(0, <[Node]>::len)).map(Item::Kept);
-        match items.iter().copied().eq(unchanged) {
-            true => container_name(object, wanted, &delta),
-            false => Some(delta),
-        }
-    });
-    restated.collect()
-}
-
-/// Whether a difference only adds items at the end of such a list.
-pub(super) fn appends_items(object: &Node, delta: &Delta<'_>) -> bool {
-    appendable_key(object, &delta.way).is_some() && only_appends(delta)
-}
-
-/// Returns the merge key of a list from which a patch can always delete an item.
-fn appendable_key(object: &Node, way: &[Step]) -> Option<&'static str> {
-    let [.., Step::Key(list)] = way else {
-        return None;
-    };
-    let is_appendable = ["env", "volumeMounts", "volumes"].contains(&list.as_str());
-    let key = keys_of(object, way).filter(|_| is_appendable)?.first()?;
-    Some(key)
-}
-
 /// Whether the merge has dropped items of a list that it does not name, as kustomize does with duplicate keys.
 pub(super) fn drops_items(object: &Node, rest: &[Delta<'_>]) -> bool {
     rest.iter().any(|delta| match delta.difference {
@@ -242,22 +202,6 @@ pub(super) fn drops_items(object: &Node, rest: &[Delta<'_>]) -> bool {
         }
         _ => false,
     })
-}
-
-/// Whether a list at or below a path repeats a merge key, so that any merge would drop one of its items.
-pub(super) fn has_repeated_keys(object: &Node, way: &[Step]) -> bool {
-    let has_them_in = |step: Step| has_repeated_keys(object, &[way, &[step]].concat());
-    match below(object, way).map(|node| &node.content) {
-        Some(Content::Mapping(fields)) => fields.keys().cloned().map(Step::Key).any(has_them_in),
-        Some(Content::Sequence(items)) => keys_of(object, way).is_some_and(|keys| {
-            let key_of = |item: &Node| {
-                Vec::from_iter(keys.iter().map(|key| item.get(key).map(Node::to_value)))
-            };
-            let all = Vec::from_iter(items.iter().map(key_of));
-            (0..all.len()).any(|at| all[..at].contains(&all[at]) || has_them_in(Step::Item(at)))
-        }),
-        Some(Content::Scalar(_)) | None => false,
-    }
 }
 
 /// An operation appends without an index, while a merge would have to name every other container.

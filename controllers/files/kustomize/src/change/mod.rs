@@ -6,13 +6,14 @@
 //! writes nothing, and neither places nor removes objects.
 //!
 //! Reading order: the types here, `delta` (differences), `source` (positions of values), `route` with `image`, `list`,
-//! `entry`, `generated`, `patched` and `derived` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification), `batch`,
-//! `refuse`. Overrides of a base: `author` with `own_patches`, `alias`, `mergeable`, `merge_patch`, `removed_pairs` and `operations`;
+//! `entry`, `generated`, `patched`, `derived` and `copies` (which input to edit), `target` (edits), `text` (new bytes), `trial` (verification), `batch`,
+//! `refuse`. Overrides of a base: `author` with `own_patches`, `alias`, `mergeable`, `merge_patch`, `moves`, `short`, `removed_pairs` and `operations`;
 //! `scope` (where they go); `marker` and `unneeded` (undoing them); `remote` (for objects that are not rendered).
 
 mod alias;
 mod author;
 mod batch;
+mod copies;
 mod delta;
 mod derived;
 mod entry;
@@ -22,6 +23,7 @@ mod list;
 pub mod marker;
 mod merge_patch;
 mod mergeable;
+mod moves;
 mod normalizer;
 mod operations;
 mod own_patches;
@@ -32,6 +34,7 @@ mod remote;
 mod removed_pairs;
 mod route;
 mod scope;
+mod short;
 mod source;
 mod target;
 #[cfg(test)]
@@ -55,7 +58,9 @@ use author::{Author, Files};
 use batch::route_changes;
 
 pub use alias::DOMAIN as ALIAS_DOMAIN;
+pub use copies::follow_copies;
 pub(crate) use delta::counterpart;
+pub(crate) use entry::keys_for;
 pub use normalizer::Normalizer;
 pub use own_patches::{COMMENTS as PATCH_COMMENTS, HEADER as PATCH_HEADER};
 pub use refuse::supplied;
@@ -296,9 +301,8 @@ fn route_or_author(
             None if refused.contains_key(&desired.object) => {
                 if let Some(obstacle) = author.and_then(|it| it.obstacle.into_inner())
                     && let Some(refusal) = refused.get_mut(&desired.object)
-                    && refusal.message != obstacle
                 {
-                    refusal.message = format!("{}, and {obstacle}", refusal.message);
+                    refuse::add_obstacle(refusal, &obstacle);
                 }
                 continue;
             }

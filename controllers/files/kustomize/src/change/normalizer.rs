@@ -18,6 +18,16 @@ impl Normalizer {
         Self(Some(Arc::new(normalize)))
     }
 
+    /// Returns one that also ignores the order of the lists that a merge [reorders](crate::order).
+    #[must_use]
+    pub fn ignoring_order(&self) -> Self {
+        let inner = self.clone();
+        Self::new(move |rendered, wanted| {
+            inner.apply(rendered, wanted);
+            crate::order::keep_order(rendered, wanted);
+        })
+    }
+
     pub(super) fn apply(&self, rendered: &Value, wanted: &mut Value) {
         if let Some(normalize) = &self.0 {
             normalize(rendered, wanted);

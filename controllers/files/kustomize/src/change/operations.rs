@@ -136,7 +136,7 @@ impl Writer<'_> {
     }
 }
 
-fn pointer(path: &[Step]) -> String {
+pub(super) fn pointer(path: &[Step]) -> String {
     let parts = path.iter().map(|step| match step {
         Step::Key(key) => format!("/{}", key.replace('~', "~0").replace('/', "~1")),
         Step::Item(at) => format!("/{at}"),

@@ -1,12 +1,16 @@
 //! The files and entries of our patches for one object: a strategic merge, and after it operations.
 
+use std::fmt::Write as _;
+
 use model::{FileTree, FolderPath, RepoPath};
 use serde_json::{Map, Value, json};
 use yaml::encoding;
 
 use super::author::Files;
+use super::moves::is_move;
 use super::removed_pairs::has_placeholder;
 use super::scope::Scope;
+use super::short;
 use crate::graph::Reader;
 use crate::load::Loader;
 use crate::parse::PatchField;
@@ -194,12 +198,17 @@ impl<'a> OwnPatches<'a> {
             .filter_map(|own| Some((own.file.clone()?, None)))
             .collect();
         let mut ours = Vec::new();
+        let has_moves = content.operations.iter().any(is_move);
         let is_pair = content.merge.is_some() && !content.operations.is_empty();
         let [merge_style, operations_style] =
             [Form::Merge, Form::Operations].map(|form| self.style_of(form, style, is_pair));
         if let Some(merge) = content.merge {
-            let body = yaml::canonical(merge.as_object()?);
-            let may_append = !content.operations.is_empty() && body.contains("$patch: delete");
+            let mut body = yaml::canonical(merge.as_object()?);
+            if has_moves {
+                body = short::metadata(&body, &merge["metadata"]);
+            }
+            let may_append =
+                !self.is_owned && !content.operations.is_empty() && body.contains("$patch: delete");
             let may_remove = !content.operations.is_empty() && has_placeholder(&merge);
             let appended = if may_append { APPENDED } else { "" };
             let removed = if may_remove { REMOVED } else { "" };
@@ -238,7 +247,11 @@ impl<'a> OwnPatches<'a> {
             super::alias::replace_entries(fields, &self.id, &content.aliases);
             Ok(())
         });
-        let mut bytes = text.ok()?.into_bytes();
+        let mut text = text.ok()?;
+        if let Some(target) = self.target.as_ref().filter(|_| has_moves) {
+            text = short::new_targets(&self.text, text, target);
+        }
+        let mut bytes = text.into_bytes();
         if !content.aliases.is_empty() {
             super::marker::mark_entries(self.text.as_bytes(), &mut bytes);
         }
@@ -364,12 +377,18 @@ fn existing(
     Ok(found)
 }
 
-fn operations_text(operations: Vec<Value>) -> String {
+/// A move takes one line. The moves come first.
+fn operations_text(mut operations: Vec<Value>) -> String {
+    let mut text = HEADER.to_owned();
+    for operation in operations.extract_if(.., |it| is_move(it)) {
+        let [from, path] = ["from", "path"].map(|key| operation[key].as_str().unwrap_or_default());
+        let _ = writeln!(text, "- {{op: move, from: {from}, path: {path}}}");
+    }
     let wrapped = yaml::canonical(&Map::from_iter([(
         "operations".to_owned(),
         operations.into(),
     )]));
     let lines = wrapped.split_inclusive('\n').skip(1);
-    let lines = lines.map(|line| line.strip_prefix("  ").unwrap_or(line));
-    std::iter::once(HEADER).chain(lines).collect()
+    text.extend(lines.map(|line| line.strip_prefix("  ").unwrap_or(line)));
+    text
 }

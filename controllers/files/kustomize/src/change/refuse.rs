@@ -156,3 +156,15 @@ fn refusal(issue: IssueKind, at: Location, actor: Actor, message: String, remedy
         fields: Vec::new(),
     }
 }
+
+/// Says in a refusal why no patch could take the change either.
+pub(super) fn add_obstacle(refusal: &mut Refusal, obstacle: &str) {
+    if obstacle == super::moves::BREAKS_REFERENCE {
+        refusal.issue = Some(IssueKind::KustomizeRenderRefused);
+        obstacle.clone_into(&mut refusal.message);
+        "patch it by hand, together with the variables that refer to it"
+            .clone_into(&mut refusal.remedy);
+    } else if refusal.message != obstacle {
+        refusal.message = format!("{}, and {obstacle}", refusal.message);
+    }
+}

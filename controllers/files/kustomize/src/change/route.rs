@@ -7,6 +7,7 @@ use model::{FileTree, FolderPath, Location, Refusal, RepoPath};
 use serde_json::Value;
 
 use super::ObjectKey;
+use super::copies::repeats_an_image;
 use super::delta::{Delta, Difference, deltas, spelled};
 use super::refuse;
 use super::scope::Scope;
@@ -118,7 +119,7 @@ impl<'r> Router<'r> {
             object,
             edits: Vec::new(),
         };
-        match deltas.iter().try_for_each(|delta| route.follow(delta)) {
+        match deltas.iter().try_for_each(|it| route.follow(it, &deltas)) {
             Ok(()) => Ok(Ok(route.edits)),
             Err(Stop::Refused(refusal)) => Ok(Err(refusal)),
             Err(Stop::Unreadable(error)) => Err(error),
@@ -140,7 +141,7 @@ impl<'r> Router<'r> {
         };
         let mut unroutable = Vec::new();
         for delta in deltas {
-            match route.follow(delta) {
+            match route.follow(delta, deltas) {
                 Ok(()) => {}
                 Err(Stop::Refused(_)) => unroutable.push(delta),
                 Err(Stop::Unreadable(error)) => return Err(error),
@@ -255,7 +256,10 @@ impl<'r> Router<'r> {
 }
 
 impl Route<'_, '_> {
-    fn follow(&mut self, delta: &Delta<'_>) -> Result<(), Stop> {
+    fn follow(&mut self, delta: &Delta<'_>, all: &[Delta<'_>]) -> Result<(), Stop> {
+        if self.router.scope.is_owned && repeats_an_image(delta, all) {
+            return Ok(());
+        }
         let way = &delta.way[..];
         if let Difference::Other(_, wanted) = &delta.difference
             && self.count_in_root(way, wanted)

@@ -186,7 +186,11 @@ impl Annotator<'_> {
     /// Finds the overrides in a node. With `renews`, those that are unchanged get a new record too.
     fn visit(&mut self, place: Place, renews: bool) -> Result<(), ReadError> {
         let marks = self.trial.marks;
-        if marks.is_address(place) || marks.is_companion(place) || marks.keeps_order(place) {
+        let only_serves_others = marks.is_address(place)
+            || marks.is_companion(place)
+            || marks.keeps_order(place)
+            || marks.is_move(place);
+        if only_serves_others {
             return Ok(());
         }
         let checksum = marks.checksum(place);
@@ -195,22 +199,21 @@ impl Annotator<'_> {
             .iter()
             .find(|old| self.old.checksum(**old) == checksum);
         if let Some(old) = unchanged.filter(|_| !renews) {
-            self.keep_records(place, *old);
-            return Ok(());
+            return self.keep_records(place, *old);
         }
 
         let old = versions
             .first()
             .and_then(|old| Some((*old, self.old.record(*old)?)));
+        let effects = self.effects_to_record(place)?;
         if let Some((old, record)) = &old
-            && self.is_stale_copy(*old, record)?
+            && self.stays_stale((*old, record), &effects)?
         {
             let hidden = record.hidden.clone();
             self.set(place, Some(&Record { hidden, checksum }));
             return Ok(());
         }
 
-        let effects = self.trial.effects(place, self.cache)?.unwrap_or_default();
         if marks.is_atomic(place) || is_whole_value(marks, place, &effects) {
             let is_remote = self.trial.view.as_ref().is_some_and(View::has_remote_input);
             let record = match effects.is_empty() {
@@ -238,6 +241,16 @@ impl Annotator<'_> {
             self.visit(child, renews || old.is_some())?;
         }
         Ok(())
+    }
+
+    /// An operation that adds a variable which the base has too changes nothing yet, and would hide its next value.
+    fn effects_to_record(&mut self, place: Place) -> Result<Vec<Effect>, ReadError> {
+        let effects = self.trial.effects(place, self.cache)?.unwrap_or_default();
+        if !effects.is_empty() || self.trial.marks.operation(place) != Some("add") {
+            return Ok(effects);
+        }
+        let reached = self.trial.reach(place, self.cache)?.unwrap_or_default();
+        Ok(reached.into_iter().map(Effect::hiding_itself).collect())
     }
 
     /// Names the overrides that had no effect, and that have gone with this edit of another field.
@@ -270,34 +283,71 @@ impl Annotator<'_> {
     }
 
     /// A patch is written anew with each edit, without its comments.
-    fn keep_records(&mut self, place: Place, old: Place) {
-        let marks = self.trial.marks;
-        let by_label =
-            BTreeMap::from_iter(self.old.subtree(old).map(|it| (self.old.label(it), it)));
-        for inner in marks
-            .subtree(place)
-            .filter(|it| marks.record_text(*it).is_none())
-        {
-            let record = by_label
-                .get(&marks.label(inner))
-                .and_then(|it| self.old.record_text(*it));
-            if let Some(record) = record {
-                self.records.insert(inner, Some(record.to_owned()));
+    fn keep_records(&mut self, place: Place, old: Place) -> Result<(), ReadError> {
+        let (marks, earlier) = (self.trial.marks, self.old);
+        let by_label = BTreeMap::from_iter(earlier.subtree(old).map(|it| (earlier.label(it), it)));
+        for inner in marks.subtree(place) {
+            let old = by_label.get(&marks.label(inner));
+            let Some((old, text)) = old.and_then(|it| Some((*it, earlier.record_text(*it)?)))
+            else {
+                continue;
+            };
+            if let Some(renewed) = self.renewed(inner, old, Record::parse(text))? {
+                self.set(inner, Some(&renewed));
+            } else if marks.record_text(inner).is_none() {
+                self.records.insert(inner, Some(text.to_owned()));
             }
         }
+        Ok(())
+    }
+
+    /// Returns a new record if this edit, which is of another field, changes what an override hides. Otherwise a cleanup
+    /// would take our own commit for a release.
+    fn renewed(
+        &mut self,
+        place: Place,
+        old: Place,
+        record: Record,
+    ) -> Result<Option<Record>, ReadError> {
+        let effects = self.trial.effects(place, self.cache)?.unwrap_or_default();
+        if effects.iter().all(|it| record.has(it)) {
+            return Ok(None);
+        }
+        let mut trial = Trial::new(self.trial.deployment, self.old, self.before, self.cache)?;
+        let earlier = trial.effects(old, self.cache)?.unwrap_or_default();
+        let has_changed = |it: &Effect| {
+            earlier.iter().any(|old| {
+                (old.subject, &old.path) == (it.subject, &it.path) && old.hidden != it.hidden
+            })
+        };
+        Ok(effects
+            .iter()
+            .any(has_changed)
+            .then(|| Record::new(&effects, record.checksum)))
     }
 
     /// An editor chooses a single value over the one below it. But an edit of a list or a text starts from our copy,
-    /// which still lacks what the base has gained.
-    fn is_stale_copy(&mut self, old: Place, record: &Record) -> Result<bool, ReadError> {
+    /// which still lacks what the base has gained, and an edit of one key leaves the others as they are.
+    fn stays_stale(
+        &mut self,
+        (old, record): (Place, &Record),
+        effects: &[Effect],
+    ) -> Result<bool, ReadError> {
         let node = self.old.node(old);
         let is_entry = self.old.is_in_list(old, "images") || self.old.is_in_list(old, "replicas");
         if is_entry || (node.lines.clone().count() == 1 && !node.inline.starts_with(['[', '{'])) {
             return Ok(false);
         }
         let mut trial = Trial::new(self.trial.deployment, self.old, self.before, self.cache)?;
-        let effects = trial.effects(old, self.cache)?.unwrap_or_default();
-        Ok(effects.iter().any(|effect| !record.has(effect)))
+        let earlier = trial.effects(old, self.cache)?.unwrap_or_default();
+        let is_unedited = |old: &Effect| {
+            effects
+                .iter()
+                .any(|it| (&it.path, &it.value) == (&old.path, &old.value))
+        };
+        Ok(earlier
+            .iter()
+            .any(|it| !record.has(it) && (is_copy(it) || is_unedited(it))))
     }
 
     fn set(&mut self, place: Place, record: Option<&Record>) {

@@ -3,15 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kustomize::Cache;
-use kustomize::overlay::Overlay;
-use manifests::Mode;
 use model::overrides::OverrideState;
-use model::{ReadError, RepoPath};
+use model::{FileTree, ReadError, RepoPath};
 use routes::verify::{self, Goal, Proposal};
 
 use super::Site;
-use super::deployment::{Deployment, Key, keys_of};
+use super::deployment::{Deployment, Key, View, keys_of};
 use super::effect::Effect;
+use super::marks::{Marks, Place};
 use super::removal::{Contents, Removal};
 use super::survey::{Found, identity};
 use super::trial::Trial;
@@ -50,7 +49,7 @@ impl Found {
         let is_unchanged = (earlier.state, &earlier.hidden) == (self.state, &self.hidden);
         match (earlier.state, self.state) {
             _ if is_unchanged => Cause::Unrelated,
-            (OverrideState::Unknown, _) => Cause::Repairs,
+            (OverrideState::Unknown | OverrideState::Moved, _) => Cause::Repairs,
             // A lapsed entry stays for one release, so that a rollback restores the fix.
             (before, OverrideState::Lapsed) if before != OverrideState::Lapsed => Cause::Keeps,
             _ => Cause::Ended,
@@ -58,14 +57,15 @@ impl Found {
     }
 }
 
-/// The files without some overrides.
+/// The files in which some overrides are removed, renumbered or restored.
 #[derive(Debug, Default)]
 pub struct Cleanup {
     pub files: Contents,
-    pub removed: Vec<Found>,
+    pub overrides: Vec<Found>,
 }
 
-/// Plans the removal of ended overrides. Those of a deployment stay if it cannot be proven to change nothing else.
+/// Plans the removal of ended overrides, and the new indices of moved ones. Those of a deployment stay if it cannot be
+/// proven to change nothing else.
 ///
 /// # Errors
 /// Fails if a file cannot be read.
@@ -76,72 +76,77 @@ pub fn clean_up(site: &mut Site<'_, '_>, ended: &[Found]) -> Result<Cleanup, Rea
     }
 
     let mut cleanup = Cleanup::default();
-    for (key, found) in by_key {
-        let reports = found.iter().flat_map(|it| &it.reports);
-        let files = BTreeSet::from_iter(reports.map(|it| it.file.clone()));
-        let has_one_deployment = keys_of(site.folder, &files).len() == 1;
-        let Some(deployment) = site.deployment(key, &files)?.filter(|_| has_one_deployment) else {
-            continue;
-        };
-        let tree = site.tree;
-        let planned =
-            site.with_cache(|_, cache| removal(&deployment, tree, (&found, &files), cache))?;
-        if let Some(contents) = planned
+    for found in by_key.into_values() {
+        if let Some((deployment, contents)) = without(site, &found)?
             && is_verified(site, &deployment, &contents)?
         {
             cleanup.files.extend(contents);
-            cleanup.removed.extend(found.into_iter().cloned());
+            cleanup.overrides.extend(found.into_iter().cloned());
         }
     }
     Ok(cleanup)
 }
 
-/// Returns the files without the overrides, if the deployment then differs only in their fields.
+/// Returns the deployment of some overrides and its files without them, if it then differs only in their fields.
+pub(super) fn without<'h>(
+    site: &mut Site<'_, 'h>,
+    found: &[&Found],
+) -> Result<Option<(Deployment<'h>, Contents)>, ReadError> {
+    let reports = found.iter().flat_map(|it| &it.reports);
+    let files = BTreeSet::from_iter(reports.map(|it| it.file.clone()));
+    let keys = Vec::from_iter(keys_of(site.folder, &files).into_keys());
+    let [key] = &keys[..] else {
+        return Ok(None);
+    };
+    let Some(deployment) = site.deployment(key, &files)? else {
+        return Ok(None);
+    };
+    let tree = site.tree;
+    let contents =
+        site.with_cache(|_, cache| removal(&deployment, tree, (found, &files), cache))?;
+    Ok(contents.map(|it| (deployment, it)))
+}
+
+fn places_of(marks: &Marks, found: &[&Found]) -> Vec<Place> {
+    let is_found = |it: &Place| {
+        found
+            .iter()
+            .any(|found| found.identity == identity(marks, *it))
+    };
+    marks
+        .places()
+        .filter(|it| marks.is_own(*it))
+        .filter(is_found)
+        .collect()
+}
+
 fn removal(
     deployment: &Deployment<'_>,
-    tree: model::FileTree<'_>,
+    tree: FileTree<'_>,
     (found, files): (&[&Found], &BTreeSet<RepoPath>),
     cache: &mut Cache,
 ) -> Result<Option<Contents>, ReadError> {
     let marks = super::read_marks(&deployment.key, tree, files, cache)?;
     let mut trial = Trial::new(deployment, &marks, tree, cache)?;
-    let is_found = |it: &_| {
-        found
-            .iter()
-            .any(|found| found.identity == identity(&marks, *it))
-    };
-    let places = Vec::from_iter(
-        marks
-            .places()
-            .filter(|it| marks.is_own(*it))
-            .filter(is_found),
-    );
+    let mut ended = found.to_vec();
+    ended.retain(|it| it.state != OverrideState::Moved);
+    let places = places_of(&marks, &ended);
 
-    let rejected = trial
-        .view
-        .as_ref()
-        .map(|view| deployment.rejected_containers(view));
-    let mut expected: Vec<Effect> = rejected.unwrap_or_default();
-    let gone = trial.gone.clone();
-    let removal = Removal::new(&marks, &places, &gone);
+    let (gone, renumbered) = (trial.gone.clone(), trial.renumbered(cache)?);
+    let removal = Removal::new(&marks, &places, &gone).with_lines(&renumbered.lines);
     let contents = removal.contents();
     let Some(after) = trial.view_of(&contents, cache)? else {
         return Ok(None);
     };
-    if places.len() != found.len() || removal.takes_a_comment() {
+    if places.len() != ended.len() || removal.takes_a_comment() {
         return Ok(None);
     }
 
-    for place in &places {
-        expected.extend(trial.effects(*place, cache)?.unwrap_or_default());
-    }
-    let changes_nothing_else = trial.view.as_ref().is_none_or(|before| {
-        let effects = deployment.effects(before, &after);
-        effects.is_some_and(|all| {
-            all.iter()
-                .all(|it| expected.iter().any(|own| own.is_same_field(it)))
-        })
-    });
+    let expected = [
+        trial.unwanted.clone(),
+        effects_of(&mut trial, &places, cache)?,
+    ]
+    .concat();
     let is_rejected = |it: &Effect| {
         expected
             .iter()
@@ -151,45 +156,73 @@ fn removal(
         .rejected_containers(&after)
         .iter()
         .any(is_rejected);
-    Ok((changes_nothing_else && !still_fails).then_some(contents))
+    Ok((differs_only_in(&trial, &after, &expected) && !still_fails).then_some(contents))
+}
+
+/// Whether the first tree, which has some overrides, differs from the second only in their fields.
+pub(super) fn changes_only_their_fields(
+    deployment: &Deployment<'_>,
+    [with, without]: [FileTree<'_>; 2],
+    (found, files): (&[&Found], &BTreeSet<RepoPath>),
+    cache: &mut Cache,
+) -> Result<bool, ReadError> {
+    let marks = super::read_marks(&deployment.key, with, files, cache)?;
+    let mut trial = Trial::new(deployment, &marks, with, cache)?;
+    let places = places_of(&marks, found);
+    let expected = effects_of(&mut trial, &places, cache)?;
+    let without = deployment.view(without, cache)?;
+    Ok(trial.view.is_some()
+        && places.len() == found.len()
+        && without.is_none_or(|it| differs_only_in(&trial, &it, &expected)))
+}
+
+fn effects_of(
+    trial: &mut Trial<'_>,
+    places: &[Place],
+    cache: &mut Cache,
+) -> Result<Vec<Effect>, ReadError> {
+    let mut effects = Vec::new();
+    for place in places {
+        effects.extend(trial.effects(*place, cache)?.unwrap_or_default());
+    }
+    Ok(effects)
+}
+
+/// Files that cannot be rendered have nothing to compare.
+fn differs_only_in(trial: &Trial<'_>, other: &View, fields: &[Effect]) -> bool {
+    let is_expected = |it: &Effect| fields.iter().any(|own| own.is_same_field(it));
+    trial.view.as_ref().is_none_or(|view| {
+        let effects = trial.deployment.effects(view, other);
+        effects.is_some_and(|all| all.iter().all(is_expected))
+    })
 }
 
 /// Whether the files are this environment's alone, and verify with no change in other objects.
-fn is_verified(
+pub(super) fn is_verified(
     site: &mut Site<'_, '_>,
     deployment: &Deployment<'_>,
     contents: &Contents,
 ) -> Result<bool, ReadError> {
     // The folder may be refused before the cleanup, and its readers unknown. A removed patch has its entry's readers.
-    let (after, policy) = (Overlay::new(site.tree, contents), site.policy);
-    let mut folder = site.folder.clone();
-    manifests::plan(&mut folder, after.tree(), &[], policy, Mode::Inspect, None)?;
-    let is_built = |root| folder.renders().any(|(it, _)| it == root);
-    if folder.accept().is_err() || !deployment.roots.iter().all(is_built) {
-        return Ok(false);
-    }
-    let mut cleaned = Site::new(&mut folder, after.tree(), policy, site.lend_helm());
-    for (file, _) in contents.iter().filter(|(_, content)| content.is_some()) {
-        if !cleaned.is_private(deployment, file)? {
+    let (tree, policy) = (site.tree, site.policy);
+    site.with_files(contents, |cleaned| {
+        let is_built = |root| cleaned.folder.renders().any(|(it, _)| it == root);
+        if cleaned.folder.accept().is_err() || !deployment.roots.iter().all(is_built) {
             return Ok(false);
         }
-    }
+        for (file, _) in contents.iter().filter(|(_, content)| content.is_some()) {
+            if !cleaned.is_private(deployment, file)? {
+                return Ok(false);
+            }
+        }
 
-    let proposal = Proposal {
-        files: contents,
-        proven: &Contents::new(),
-        allows: &|change| {
-            deployment
-                .members
-                .iter()
-                .any(|it| it.is(&change.provenance))
-        },
-    };
-    let rejections = verify::in_folder(
-        (&mut folder, site.tree, policy),
-        None,
-        &Goal::default(),
-        proposal,
-    )?;
-    Ok(rejections.is_empty())
+        let members = deployment.members.iter();
+        let proposal = Proposal {
+            files: contents,
+            proven: &Contents::new(),
+            allows: &|change| members.clone().any(|it| it.is(&change.provenance)),
+        };
+        let folder = (&mut *cleaned.folder, tree, policy);
+        Ok(verify::in_folder(folder, None, &Goal::default(), proposal)?.is_empty())
+    })
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use helm::Program;
 use helm::carrier::{Release, ValuesField};
-use kustomize::node::Node;
+use kustomize::node::{Node, Supplier};
 use kustomize::{self, BuildError, Cache, Render, Rendered, stem_of};
 use manifests::Folder;
 use model::{ApplierOwner, FileTree, FolderPath, ReadError, RepoPath, ResourceId};
@@ -385,7 +385,11 @@ impl<'h> Deployment<'h> {
             let [value, hidden] = [object, before].map(|it| self.without_values(member, it));
             let found = differences(Subject::Object(member), &value, &hidden);
             let is_secret = object.id.kind == "Secret" || object.node.get("sops").is_some();
-            if is_secret || found.iter().any(|it| is_opaque(before.written(), &it.path)) {
+            if is_secret
+                || found
+                    .iter()
+                    .any(|it| is_opaque(before.written(), &it.of_merge().path))
+            {
                 return None;
             }
             effects.extend(found);
@@ -411,22 +415,29 @@ impl<'h> Deployment<'h> {
 
     /// Returns the containers that have no image or the name of another, which the API server rejects.
     pub(super) fn rejected_containers(&self, view: &View) -> Vec<Effect> {
+        self.containers(view, &|container, earlier| {
+            let has_its_name = |it: &Node| name_of(it) == name_of(container);
+            container.get("image").is_none() || earlier.iter().any(has_its_name)
+        })
+    }
+
+    /// Returns the containers that no document has.
+    pub(super) fn containers_of_patches(&self, view: &View) -> Vec<Effect> {
+        self.containers(view, &|it, _| matches!(it.supplier, Supplier::Patch(_)))
+    }
+
+    fn containers(&self, view: &View, is_wanted: IsWanted<'_>) -> Vec<Effect> {
         let mut found = Vec::new();
         for (render, object) in view.objects() {
             let mut paths = Vec::new();
-            // The schema of a custom resource may allow that.
+            // A custom resource has its own schema, and no merge reaches into its lists.
             if ["", "apps", "batch"].contains(&object.id.group.as_str()) {
-                find_rejected(&object.node, &mut Vec::new(), &mut paths);
+                find_containers(&object.node, is_wanted, &mut Vec::new(), &mut paths);
             }
             for path in paths {
                 let wanted = origin(render, object);
                 let member = self.members.iter().position(|it| it.origin == wanted);
-                found.extend(member.map(|member| Effect {
-                    subject: Subject::Object(member),
-                    path,
-                    value: None,
-                    hidden: None,
-                }));
+                found.extend(member.map(|it| Effect::at(Subject::Object(it), path)));
             }
         }
         found
@@ -449,6 +460,20 @@ impl View {
     fn objects(&self) -> impl Iterator<Item = ((usize, &Render), &Rendered)> {
         let renders = self.renders.iter().enumerate();
         renders.flat_map(|render| render.1.objects.iter().map(move |it| (render, it)))
+    }
+
+    /// Returns the object that a target selects.
+    pub(super) fn object(&self, (kind, name): (&str, &str)) -> Option<Value> {
+        let name = name.replace('\\', "");
+        let has_name =
+            |it: &Rendered| it.id.name == name || it.previous.iter().any(|it| it.name == name);
+        let mut objects = self.objects().map(|(_, it)| it);
+        Some(
+            objects
+                .find(|it| it.id.kind == kind && has_name(it))?
+                .node
+                .to_value(),
+        )
     }
 
     /// Whether it has objects that are not rendered, which an override may be about.
@@ -490,21 +515,34 @@ fn is_opaque(object: &Node, path: &[Segment]) -> bool {
     node.is_some_and(|node| node.any(&Node::is_opaque))
 }
 
-fn find_rejected(node: &Node, path: &mut Vec<Segment>, found: &mut Vec<Vec<Segment>>) {
+/// Judges a container, given those before it.
+type IsWanted<'w> = &'w dyn Fn(&Node, &[Node]) -> bool;
+
+fn name_of(container: &Node) -> &str {
+    container
+        .get("name")
+        .and_then(Node::as_str)
+        .unwrap_or_default()
+}
+
+fn find_containers(
+    node: &Node,
+    is_wanted: IsWanted<'_>,
+    path: &mut Vec<Segment>,
+    found: &mut Vec<Vec<Segment>>,
+) {
     for (key, child) in node.fields().into_iter().flatten() {
         path.push(Segment::Key(key.clone()));
-        let containers = child.items().filter(|_| is_container_list(key));
-        let mut names = BTreeSet::new();
-        for container in containers.into_iter().flatten() {
-            let name = container
-                .get("name")
-                .and_then(Node::as_str)
-                .unwrap_or_default();
-            if !names.insert(name) || container.get("image").is_none() {
-                found.push([&path[..], &[Segment::Item(name.to_owned())]].concat());
+        let containers = child
+            .items()
+            .filter(|_| is_container_list(key))
+            .unwrap_or_default();
+        for (at, container) in containers.iter().enumerate() {
+            if is_wanted(container, &containers[..at]) {
+                found.push([&path[..], &[Segment::Item(name_of(container).to_owned())]].concat());
             }
         }
-        find_rejected(child, path, found);
+        find_containers(child, is_wanted, path, found);
         path.pop();
     }
 }

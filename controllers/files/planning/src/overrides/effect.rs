@@ -1,6 +1,7 @@
 //! What an override does: the values that differ between a render with it and one without.
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 
 use kustomize::merge_keys;
 use serde_json::Value;
@@ -41,23 +42,57 @@ pub(super) struct Effect {
     pub(super) value: Option<Value>,
     /// Without it.
     pub(super) hidden: Option<Value>,
+    /// The same for the outermost list around it that has no merge key, and that a merge therefore replaces whole.
+    pub(super) in_list: Option<Rc<Effect>>,
+}
+
+/// Returns a path for messages, such as `containers[app].image`.
+pub(super) fn field(path: &[Segment]) -> String {
+    let steps = path.iter().map(|segment| match segment {
+        Segment::Key(key) => format!(".{key}"),
+        Segment::Item(name) => format!("[{name}]"),
+    });
+    String::from_iter(steps).trim_start_matches('.').to_owned()
+}
+
+/// Returns what people call a value: its key, or the name of its variable.
+pub(super) fn setting(path: &[Segment]) -> &str {
+    let mut names = path.iter().rev().map(Segment::name);
+    let name = names.find(|name| !["value", "valueFrom"].contains(name));
+    name.unwrap_or_default()
 }
 
 impl Effect {
-    /// Returns its path for messages, such as `containers[app].image`.
-    pub(super) fn field(&self) -> String {
-        let steps = self.path.iter().map(|segment| match segment {
-            Segment::Key(key) => format!(".{key}"),
-            Segment::Item(name) => format!("[{name}]"),
-        });
-        String::from_iter(steps).trim_start_matches('.').to_owned()
+    /// Returns one that only names a field.
+    pub(super) fn at(subject: Subject, path: Vec<Segment>) -> Self {
+        Self {
+            subject,
+            path,
+            value: None,
+            hidden: None,
+            in_list: None,
+        }
     }
 
-    /// Returns what people call the value: its key, or the name of its variable.
+    pub(super) fn field(&self) -> String {
+        field(&self.path)
+    }
+
     pub(super) fn setting(&self) -> &str {
-        let mut names = self.path.iter().rev().map(Segment::name);
-        let name = names.find(|name| !["value", "valueFrom"].contains(name));
-        name.unwrap_or_default()
+        setting(&self.path)
+    }
+
+    /// Returns it as it is if the value below the override is the same.
+    pub(super) fn hiding_itself(self) -> Self {
+        Self {
+            hidden: self.value.clone(),
+            ..self
+        }
+    }
+
+    /// Returns it as a strategic merge has it.
+    pub(super) fn of_merge(&self) -> &Self {
+        self.in_list.as_deref().unwrap_or(self)
     }
 
     /// Whether its key stands for an image, its tag, or the version of a chart.
@@ -130,19 +165,43 @@ impl Comparison<'_> {
             (Some(Value::Array(one)), Some(Value::Array(other)))
                 if let Some(key) = self.merge_key() =>
             {
-                let name = |item: &Value| item[key].to_string().trim_matches('"').to_owned();
-                for item in BTreeSet::from_iter(one.iter().chain(other).map(name)) {
-                    let [one, other] =
-                        [one, other].map(|it| it.iter().rfind(|it| name(it) == item));
-                    self.descend(Segment::Item(item), one, other);
+                self.compare_items(key, one, other);
+            }
+            (Some(Value::Array(one)), Some(Value::Array(other)))
+                if !self.is_release()
+                    && has_distinct_names(other)
+                    && one.iter().all(|it| it["name"].is_string()) =>
+            {
+                let (whole, start) = (Rc::new(self.effect(with, without)), self.found.len());
+                self.compare_items("name", one, other);
+                for effect in &mut self.found[start..] {
+                    effect.in_list = Some(Rc::clone(&whole));
+                }
+                let is_reordered = one
+                    .iter()
+                    .zip(other)
+                    .any(|(one, other)| one["name"] != other["name"]);
+                if is_reordered && self.found.len() == start {
+                    self.found.push(Rc::unwrap_or_clone(whole));
                 }
             }
-            _ => self.found.push(Effect {
-                subject: self.subject,
-                path: self.path.clone(),
-                value: with.cloned(),
-                hidden: without.cloned(),
-            }),
+            _ => self.found.push(self.effect(with, without)),
+        }
+    }
+
+    fn compare_items(&mut self, key: &str, with: &[Value], without: &[Value]) {
+        let name = |item: &Value| item[key].to_string().trim_matches('"').to_owned();
+        for item in BTreeSet::from_iter(with.iter().chain(without).map(name)) {
+            let [one, other] = [with, without].map(|it| it.iter().rfind(|it| name(it) == item));
+            self.descend(Segment::Item(item), one, other);
+        }
+    }
+
+    fn effect(&self, with: Option<&Value>, without: Option<&Value>) -> Effect {
+        Effect {
+            value: with.cloned(),
+            hidden: without.cloned(),
+            ..Effect::at(self.subject, self.path.clone())
         }
     }
 
@@ -168,6 +227,11 @@ impl Comparison<'_> {
             .map(String::as_str)
             .filter(|_| !self.is_release())
     }
+}
+
+fn has_distinct_names(list: &[Value]) -> bool {
+    let names = BTreeSet::from_iter(list.iter().filter_map(|it| it["name"].as_str()));
+    names.len() == list.len()
 }
 
 fn has_tag(values: &serde_json::Map<String, Value>) -> bool {

@@ -32,6 +32,8 @@ pub(super) struct Marks {
     pub(super) files: Vec<(RepoPath, Outline)>,
     /// For each override, the lines elsewhere that only work together with it.
     companions: BTreeMap<Place, Vec<Place>>,
+    /// For some items of our merges, the operation that moves them to the end of their list.
+    pub(super) moves: BTreeMap<Place, Place>,
 }
 
 impl Marks {
@@ -49,7 +51,9 @@ impl Marks {
         let mut marks = Self {
             files,
             companions: BTreeMap::new(),
+            moves: BTreeMap::new(),
         };
+        marks.moves = marks.find_moves();
         let own = marks.places().filter(|place| marks.is_own(*place));
         let companions = own.map(|place| (place, marks.find_companions(place)));
         marks.companions = companions.filter(|(_, it)| !it.is_empty()).collect();
@@ -138,6 +142,8 @@ impl Marks {
             parent.is_some_and(|it| self.node(it).is("metadata") && self.is_top_of_own_patch(it));
         match key {
             "apiVersion" | "kind" => self.is_top_of_own_patch(place),
+            // On one line, it only has the name and the namespace.
+            "metadata" => node.inline.starts_with('{') && self.is_top_of_own_patch(place),
             "name" | "namespace" if is_in_metadata => true,
             _ => is_in_item && (IDENTITY.contains(&key) || ADDRESS.contains(&key)),
         }
@@ -239,12 +245,8 @@ impl Marks {
 
     /// Names a node so that another version of its file has it under the same name.
     pub(super) fn label(&self, place: Place) -> String {
-        let outline = self.outline(place);
-        let step = |it: Place| match outline.text_of(it.node, "op") {
-            Some(op) => {
-                let path = outline.text_of(it.node, "path").unwrap_or_default();
-                format!("{op} {path} {}", self.added_name(it).unwrap_or_default())
-            }
+        let step = |it: Place| match self.outline(it).text_of(it.node, "op") {
+            Some(op) => format!("{op} {:?}", self.field_of(it)),
             None => self.name(it).to_owned(),
         };
         let steps = Vec::from_iter(self.upwards(place).map(step));
@@ -279,7 +281,9 @@ impl Marks {
 
     fn find_companions(&self, place: Place) -> Vec<Place> {
         let (outline, node) = (self.outline(place), self.node(place));
-        if node.is("image") && node.text().contains(ALIAS_DOMAIN) {
+        let is_image = node.is("image")
+            || (node.is("value") && self.parent(place).is_some_and(|it| self.is_change(it)));
+        if is_image && node.text().contains(ALIAS_DOMAIN) {
             let is_alias = |it: &Place| {
                 let mut in_flow_style = self.node(*it).inline.split(['{', '}', ',', ' ']);
                 self.is_in_list(*it, "images")
@@ -295,13 +299,13 @@ impl Marks {
             return Vec::from_iter(null.map(|it| place.at(it)).filter(|it| self.is_own(*it)));
         }
         match outline.text_of(place.node, "path") {
-            Some(path) if self.is_top_of_own_patch(place) => self.preparations(place, path),
+            Some(path) if self.is_change(place) => self.preparations(place, path),
             _ => Vec::new(),
         }
     }
 
-    /// Returns what the patch before an operation does for it: delete the item that it appends, or set the label that
-    /// it removes.
+    /// Returns what the patch before an operation does for it: delete the item that it appends, create the map
+    /// that it adds to, or set the label that it removes.
     fn preparations(&self, operation: Place, path: &str) -> Vec<Place> {
         let outline = self.outline(operation);
         let mut steps = path
@@ -324,11 +328,14 @@ impl Marks {
             };
             match appended {
                 Some(name) => is_deleted && is_in(&parent) && name == Some(self.name(*it)),
+                None if node.inline == "{}" => {
+                    node.is(&parent) && self.operation(operation) == Some("add")
+                }
                 None => is_placeholder && ((is_in(&parent) && node.is(&last)) || is_in(&last)),
             }
         };
-        let object = self.object(operation);
-        let is_in_its_patch = |it: &Place| self.is_own(*it) && self.object(*it) == object;
+        let is_in_its_patch =
+            |it: &Place| self.is_own(*it) && self.have_same_object(*it, operation);
         self.places()
             .filter(is_preparation)
             .filter(is_in_its_patch)

@@ -82,6 +82,10 @@ impl NewVersion {
         self.is_above_both
     }
 
+    pub(super) fn is_lower(&self) -> bool {
+        self.is_lower
+    }
+
     pub(super) fn is_release(&self, origin: Origin) -> bool {
         match origin {
             Origin::OwnFile => true,
@@ -131,6 +135,7 @@ mod tests {
                     .into(),
                 value: Some(own.into()),
                 hidden: Some(hidden.into()),
+                in_list: None,
             };
             let version = NewVersion::of(&effect, &Record::parse(recorded));
             let mut origins = vec![OwnFile, Automation, FileOfSeveral];

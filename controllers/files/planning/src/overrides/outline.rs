@@ -155,9 +155,18 @@ impl Outline {
         self.find(&self.nodes[node].children, key)
     }
 
-    /// Returns the inline value of a key of a node.
+    /// Returns the inline value of a key of a node, which may be a mapping of scalars on one line.
     pub(super) fn text_of(&self, node: usize, key: &str) -> Option<&str> {
-        Some(self.nodes[self.child(node, key)?].text())
+        if let Some(child) = self.child(node, key) {
+            return Some(self.nodes[child].text());
+        }
+        let pairs = self.nodes[node]
+            .inline
+            .strip_prefix('{')?
+            .strip_suffix('}')?;
+        let mut pairs = pairs.split(", ").filter(|_| !pairs.contains(['{', '[']));
+        let value = pairs.find_map(|it| it.strip_prefix(key)?.strip_prefix(": "))?;
+        Some(value.trim_matches(['"', '\'']))
     }
 
     /// Whether a node is the first that starts in its line, and so owns the line's comment.

@@ -55,10 +55,17 @@ impl Record {
 
     /// Whether it names what an effect hides.
     pub(super) fn has(&self, effect: &Effect) -> bool {
-        let forms = match &effect.hidden {
+        let mut forms = match &effect.hidden {
             Some(value) => vec![digest(value), scalar_text(value).unwrap_or_default()],
             None => vec![NO_VALUE.to_owned()],
         };
+        // An older record of a custom kind is that of the whole list.
+        forms.extend(
+            effect
+                .in_list
+                .iter()
+                .filter_map(|it| it.hidden.as_ref().map(digest)),
+        );
         forms
             .iter()
             .any(|form| !form.is_empty() && self.hidden.contains(form))

@@ -8,6 +8,8 @@ use model::overrides::Lines;
 
 use super::effect::is_container_list;
 use super::marks::{Marks, Place, is_persons_comment};
+use super::operations::{below, item_of};
+use super::renumber::NewLines;
 
 /// What the `{}` of a values file becomes while it has values.
 const WAS_EMPTY_MAP: &str = "# {}";
@@ -22,6 +24,8 @@ pub(super) struct Removal<'m> {
     files: BTreeSet<usize>,
     /// The containers that the base no longer has.
     gone: &'m [String],
+    /// The lines that stay with another text.
+    new_lines: NewLines,
 }
 
 impl<'m> Removal<'m> {
@@ -31,6 +35,7 @@ impl<'m> Removal<'m> {
             nodes: BTreeSet::new(),
             files: BTreeSet::new(),
             gone,
+            new_lines: NewLines::new(),
         };
         for place in overrides {
             removal.nodes.insert(*place);
@@ -40,12 +45,25 @@ impl<'m> Removal<'m> {
         removal
     }
 
+    /// Returns it with new texts for some of the lines that stay.
+    pub(super) fn with_lines(self, new_lines: &NewLines) -> Self {
+        Self {
+            new_lines: new_lines.clone(),
+            ..self
+        }
+    }
+
     /// Adds what the removed nodes leave without a purpose. Returns whether there was anything.
     fn widen(&mut self) -> bool {
         let count = self.nodes.len() + self.files.len();
         for place in self.nodes.clone() {
-            let siblings = self.marks.outline(place).siblings(place.node);
-            let rest = siblings.into_iter().map(|it| place.at(it));
+            let moves = self
+                .marks
+                .subtree(place)
+                .filter_map(|it| self.marks.moves.get(&it));
+            self.nodes.extend(moves);
+
+            let rest = self.marks.siblings(place).into_iter();
             let rest = Vec::from_iter(rest.filter(|it| !self.nodes.contains(it)));
             let is_idle = rest.iter().all(|it| self.is_idle(*it));
 
@@ -108,18 +126,15 @@ impl<'m> Removal<'m> {
 
     /// Whether an operation tests a list item that none of the others changes.
     fn is_unused_test(&self, test: Place, operations: &[Place]) -> bool {
-        let path = |it: Place| {
-            self.marks
-                .outline(it)
-                .text_of(it.node, "path")
-                .unwrap_or_default()
+        let marks = self.marks;
+        let item = item_of(marks.pointer(test));
+        let list = item.rsplit_once('/').unwrap_or_default().0;
+        let needs_it = |it: &Place| match marks.operation(*it) {
+            Some("move") => below(marks.pointer(*it), list).is_some(),
+            _ => below(marks.pointer(*it), item).is_some(),
         };
-        let item = path(test).trim_end_matches(|it: char| !it.is_ascii_digit());
-        let list = item.trim_end_matches(|it: char| it.is_ascii_digit());
-        let mut changes = operations.iter().filter(|it| !self.marks.is_address(**it));
-        self.marks.is_address(test)
-            && self.marks.node(test).key.is_none()
-            && changes.all(|it| !path(*it).starts_with(list))
+        let mut changes = operations.iter().filter(|it| marks.is_change(**it));
+        marks.operation(test) == Some("test") && !changes.any(needs_it)
     }
 
     fn outermost(&self) -> impl Iterator<Item = Place> + '_ {
@@ -171,12 +186,12 @@ impl<'m> Removal<'m> {
     }
 
     /// Returns the lines of our operations with new positions, for the containers behind one that goes.
-    fn renumbered(&self) -> BTreeMap<(usize, usize), String> {
+    fn renumbered(&self) -> NewLines {
         let marks = self.marks;
         let is_gone = |it: &&Place| {
             marks.node(**it).key.is_none() && self.gone.iter().any(|name| name == marks.name(**it))
         };
-        let mut lines = BTreeMap::new();
+        let mut lines = self.new_lines.clone();
         // From the end, so that each position is still that of the patch. It names every container before a patched one.
         for item in self.nodes.iter().filter(is_gone).rev() {
             let Some(list) = marks
@@ -187,9 +202,9 @@ impl<'m> Removal<'m> {
             };
             let position = marks.children(list).take_while(|it| it != item).count();
             let is_path = |it: &Place| {
-                marks.node(*it).is("path")
+                (marks.node(*it).is("path") || marks.is_move(*it))
                     && marks.is_own(*it)
-                    && marks.object(*it) == marks.object(*item)
+                    && marks.have_same_object(*it, *item)
             };
             for path in marks.places().filter(is_path) {
                 let line = lines
@@ -240,10 +255,11 @@ impl<'m> Removal<'m> {
     }
 }
 
-/// Returns a path with the preceding index, if it leads to an item behind `position` of a list.
-fn moved_up(path: &str, list: &str, position: usize) -> Option<String> {
-    let (start, rest) = path.split_once(&format!("/{list}/"))?;
-    let (index, end) = rest.split_at(rest.find(|it: char| !it.is_ascii_digit())?);
-    let index = index.parse::<usize>().ok().filter(|it| *it > position)?;
-    Some(format!("{start}/{list}/{}{end}", index - 1))
+/// Returns a line with the preceding index, if its paths lead to an item behind `position` of a list.
+fn moved_up(line: &str, list: &str, position: usize) -> Option<String> {
+    let (_, rest) = line.split_once(&format!("/{list}/"))?;
+    let digits = rest.split(|it: char| !it.is_ascii_digit()).next()?;
+    let index = digits.parse::<usize>().ok().filter(|it| *it > position)?;
+    let [old, new] = [index, index - 1].map(|it| format!("/{list}/{it}"));
+    Some(line.replace(&old, &new))
 }

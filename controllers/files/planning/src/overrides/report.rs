@@ -1,10 +1,10 @@
 //! Describes an override for people, once for each object that it is about.
 
 use kustomize::FILE_NAMES;
-use model::overrides::{Lines, Override};
+use model::overrides::{Hidden, Lines, Override, OverrideState};
 
 use super::deployment::Deployment;
-use super::effect::{Effect, Segment, Subject};
+use super::effect::{self, Effect, Segment, Subject};
 use super::marks::{Marks, Place};
 use super::removal::Removal;
 use super::state::Verdict;
@@ -39,7 +39,16 @@ pub(super) fn reports(
         .take_while(|it| !marks.node(*it).is("patch"));
     let mut steps = Vec::from_iter(names.map(|it| marks.name(it)).filter(|it| !it.is_empty()));
     steps.reverse();
-    let operation = marks.outline(place).text_of(place.node, "path");
+    let (field, setting) = match marks.is_change(place) {
+        true => {
+            let path = marks.field_of(place);
+            (effect::field(&path), effect::setting(&path).to_owned())
+        }
+        false => (
+            steps.join("."),
+            steps.last().copied().unwrap_or_default().to_owned(),
+        ),
+    };
     // Without an effect, only the text says what it was about.
     let written = Override {
         file: marks.path(place).clone(),
@@ -47,8 +56,11 @@ pub(super) fn reports(
         lines,
         state: verdict.state,
         stops_applier: verdict.stops_applier,
-        field: operation.map_or_else(|| steps.join("."), str::to_owned),
-        setting: steps.last().copied().unwrap_or_default().to_owned(),
+        keeps_item: verdict.keeps_item,
+        hides_lower_version: verdict.hides_lower_version,
+        hidden: hidden(marks, verdict),
+        field,
+        setting,
         kind: kind.to_owned(),
         namespace: deployment.namespace.clone(),
         name: name.to_owned(),
@@ -71,6 +83,28 @@ pub(super) fn reports(
     groups
         .map(|effects| of_effect(deployment, &effects[0], written.clone()))
         .collect()
+}
+
+/// Returns the later value that an override hides, if it is of a sort that is never secret.
+fn hidden(marks: &Marks, verdict: &Verdict) -> Option<Hidden> {
+    let effect = verdict.effects.first()?;
+    let value = effect
+        .hidden
+        .as_ref()
+        .filter(|it| it.is_string() || it.is_number())?;
+    let is_size = matches!(
+        &Vec::from_iter(effect.path.iter().map(Segment::name))[..],
+        [.., "replicas" | "replicaCount"] | [.., "limits" | "requests", _]
+    );
+    let is_later = matches!(
+        verdict.state,
+        OverrideState::Stale | OverrideState::Superseded
+    );
+    let recorded = marks.record(verdict.place)?.hidden.pop_first()?;
+    (is_later && (is_size || effect.is_version())).then(|| Hidden {
+        recorded,
+        current: value.to_string(),
+    })
 }
 
 /// Whether an override whose object is gone was about the namespace of those that are left. Otherwise its name is not for

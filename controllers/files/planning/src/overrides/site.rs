@@ -8,12 +8,14 @@ use std::sync::Arc;
 use deployed::{Access, Permission, Readers};
 use helm::Program;
 use helm::carrier::{Release, Routed, Settings, Workspace, releases};
+use kustomize::overlay::Overlay;
 use kustomize::{Cache, FILE_NAMES};
 use manifests::{Folder, Policy};
 use model::{ApplierOwner, FileTree, ReadError, RepoPath, wildcard};
 
 use super::children::{Children, RenderParent};
 use super::deployment::{Deployment, Key};
+use super::removal::Contents;
 use crate::Helm;
 
 pub struct Site<'a, 'h> {
@@ -91,8 +93,27 @@ impl<'a, 'h> Site<'a, 'h> {
         Ok(Self::new(folder, tree, policy, helm))
     }
 
-    pub(super) fn lend_helm(&self) -> Option<LentHelm<'h>> {
-        self.helm.clone()
+    /// Works on the folder as some files would make it.
+    pub(super) fn with_files<T>(
+        &self,
+        files: &Contents,
+        work: impl FnOnce(&mut Site<'_, 'h>) -> Result<T, ReadError>,
+    ) -> Result<T, ReadError> {
+        let (after, mut folder) = (Overlay::new(self.tree, files), self.folder.clone());
+        manifests::plan(
+            &mut folder,
+            after.tree(),
+            &[],
+            self.policy,
+            manifests::Mode::Inspect,
+            None,
+        )?;
+        work(&mut Site::new(
+            &mut folder,
+            after.tree(),
+            self.policy,
+            self.helm.clone(),
+        ))
     }
 
     pub(super) fn may_have_overrides(&self, file: &RepoPath) -> bool {

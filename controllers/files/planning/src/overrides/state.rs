@@ -27,6 +27,10 @@ pub(super) struct Verdict {
     pub(super) effects: Vec<Effect>,
     /// Whether the build or the apply fails because of it.
     pub(super) stops_applier: bool,
+    /// Whether it deploys a list item that Git has dropped.
+    pub(super) keeps_item: bool,
+    /// Whether the release that supersedes it has a lower version.
+    pub(super) hides_lower_version: bool,
 }
 
 impl Verdict {
@@ -36,6 +40,15 @@ impl Verdict {
             state,
             effects,
             stops_applier: false,
+            keeps_item: false,
+            hides_lower_version: false,
+        }
+    }
+
+    fn keeping_item(place: Place, effects: Vec<Effect>) -> Self {
+        Self {
+            keeps_item: true,
+            ..Self::new(place, OverrideState::Orphaned, effects)
         }
     }
 
@@ -66,12 +79,12 @@ impl Judge<'_, '_> {
         let excess = recorded.split_off(recorded.len().min(MAX_OVERRIDES));
         let mut verdicts = Vec::from_iter(excess.into_iter().map(|(place, _)| unknown(place)));
 
-        let Some(view) = &self.trial.view else {
+        if self.trial.view.is_none() {
             let places = Vec::from_iter(recorded.into_iter().map(|(place, _)| place));
             verdicts.extend(self.of_failed_build(&places)?);
             return Ok(verdicts);
-        };
-        let rejected = self.trial.deployment.rejected_containers(view);
+        }
+        let rejected = self.trial.unwanted.clone();
         for (place, record) in recorded {
             verdicts.push(self.verdict(place, &record, &rejected)?);
         }
@@ -111,25 +124,36 @@ impl Judge<'_, '_> {
             }
             return self.without_effect(place);
         }
-        if effects
-            .iter()
-            .any(|effect| own.iter().any(|it| effect.is_same_field(it)))
-        {
-            return Ok(Verdict::breaking(place, effects));
+        let is_changed = |it: &&Effect| effects.iter().any(|effect| effect.is_same_field(it));
+        if let Some(container) = own.into_iter().find(is_changed) {
+            // Only a container that the API server accepts has a value.
+            return Ok(match container.value {
+                Some(_) => Verdict::keeping_item(place, effects),
+                None => Verdict::breaking(place, effects),
+            });
         }
 
         let (recorded, changed): (Vec<_>, Vec<_>) =
             effects.into_iter().partition(|it| record.has(it));
-        let brings_back_item = |it: &Effect| {
-            let is_list = it.value.as_ref().is_some_and(serde_json::Value::is_array);
-            it.hidden.is_none() && (is_list || matches!(it.path.last(), Some(Segment::Item(_))))
+        let is_list = |it: &Effect| it.value.as_ref().is_some_and(serde_json::Value::is_array);
+        let brings_back = |it: &Effect| {
+            it.hidden.is_none() && (is_list(it) || matches!(it.path.last(), Some(Segment::Item(_))))
         };
+        // The copy of a list is the fix itself, and no item around it.
+        let is_copy = |it: &Effect| is_list(it) && marks.name(place) == it.setting();
         Ok(if changed.is_empty() {
             Verdict::new(place, OverrideState::Needed, recorded)
-        } else if changed.iter().all(brings_back_item) {
-            Verdict::new(place, OverrideState::Orphaned, changed)
+        } else if changed.iter().all(brings_back) {
+            Verdict {
+                keeps_item: recorded.is_empty() && !changed.iter().any(is_copy),
+                ..Verdict::new(place, OverrideState::Orphaned, changed)
+            }
         } else if recorded.is_empty() && self.are_releases(place, record, &changed)? {
-            Verdict::new(place, OverrideState::Superseded, changed)
+            let mut versions = changed.iter().filter_map(|it| NewVersion::of(it, record));
+            Verdict {
+                hides_lower_version: versions.any(|it| it.is_lower()),
+                ..Verdict::new(place, OverrideState::Superseded, changed)
+            }
         } else {
             Verdict::new(place, OverrideState::Stale, changed)
         })
@@ -153,11 +177,7 @@ impl Judge<'_, '_> {
                 .trial
                 .with_inline(name, &image, self.cache)?
                 .unwrap_or_default();
-            let as_effect = |it: Effect| Effect {
-                hidden: it.value.clone(),
-                ..it
-            };
-            let effects = released.into_iter().map(as_effect).collect();
+            let effects = released.into_iter().map(Effect::hiding_itself).collect();
             return Ok(Verdict::new(place, OverrideState::Lapsed, effects));
         }
 
@@ -221,19 +241,32 @@ impl Judge<'_, '_> {
         Ok(true)
     }
 
-    /// Blames each override with which the build fails, if it succeeds without all of them.
+    /// Blames each override with which the build fails, if it succeeds without all of them. One that only needs another
+    /// index has moved.
     fn of_failed_build(&mut self, places: &[Place]) -> Result<Vec<Verdict>, ReadError> {
+        let (marks, renumbered) = (self.trial.marks, self.trial.renumbered(self.cache)?);
         let mut builds_without = |removed: &[Place]| {
-            let files = Removal::new(self.trial.marks, removed, &[]).contents();
+            let files = Removal::new(marks, removed, &[])
+                .with_lines(&renumbered.lines)
+                .contents();
             Ok::<_, ReadError>(self.trial.view_of(&files, self.cache)?.is_some())
         };
-        let may_be_ours = !self.trial.deployment.is_built && builds_without(places)?;
+        if self.trial.deployment.is_built || !builds_without(places)? {
+            return Ok(places.iter().copied().map(unknown).collect());
+        }
+
         let mut verdicts = Vec::new();
         for place in places {
             let others = Vec::from_iter(places.iter().copied().filter(|it| it != place));
-            verdicts.push(match may_be_ours && !builds_without(&others)? {
-                true => Verdict::breaking(*place, Vec::new()),
-                false => unknown(*place),
+            let state = match builds_without(&others)? {
+                true if renumbered.moved.contains(place) => OverrideState::Moved,
+                true => OverrideState::Unknown,
+                false if marks.operation(*place) == Some("remove") => OverrideState::Redundant,
+                false => OverrideState::Orphaned,
+            };
+            verdicts.push(Verdict {
+                stops_applier: state != OverrideState::Unknown,
+                ..Verdict::new(*place, state, Vec::new())
             });
         }
         Ok(verdicts)

@@ -102,7 +102,7 @@ impl Survey {
     }
 }
 
-fn examine(
+pub(super) fn examine(
     site: &mut Site<'_, '_>,
     key: &Key,
     files: &BTreeSet<RepoPath>,
@@ -180,7 +180,9 @@ fn hidden(verdict: &Verdict) -> String {
 
 fn has_ended(verdict: &Verdict) -> bool {
     use OverrideState::{Lapsed, Redundant, Superseded};
-    verdict.stops_applier || matches!(verdict.state, Redundant | Superseded | Lapsed)
+    verdict.stops_applier
+        || verdict.keeps_item
+        || matches!(verdict.state, Redundant | Superseded | Lapsed)
 }
 
 fn is_as_written(marks: &Marks, verdict: &Verdict) -> bool {

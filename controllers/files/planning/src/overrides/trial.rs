@@ -6,10 +6,11 @@ use model::{FileTree, ReadError, RepoPath};
 use serde_json::Value;
 
 use super::deployment::{Deployment, View};
-use super::effect::Effect;
+use super::effect::{Effect, is_container_list};
 use super::marks::{Marks, Place};
 use super::outline::split_comment;
 use super::removal::{Contents, Removal};
+use super::renumber::Renumbered;
 
 /// How many lines are tried as the source of a version.
 const MAX_SOURCES: usize = 30;
@@ -21,7 +22,9 @@ pub(super) struct Trial<'t> {
     tree: FileTree<'t>,
     /// `None` if the files cannot be rendered as they are.
     pub(super) view: Option<View>,
-    /// The containers that the API server would reject.
+    /// The containers that the API server would reject, and then those that only our patches bring back.
+    pub(super) unwanted: Vec<Effect>,
+    /// Their names.
     pub(super) gone: Vec<String>,
     /// The last removal and its effects. Nested keys that hold one value all have the same.
     last: Option<(Contents, Option<Vec<Effect>>)>,
@@ -43,18 +46,63 @@ impl<'t> Trial<'t> {
         tree: FileTree<'t>,
         cache: &mut Cache,
     ) -> Result<Self, ReadError> {
-        let view = deployment.view(tree, cache)?;
-        let rejected = view
-            .iter()
-            .flat_map(|it| deployment.rejected_containers(it));
-        Ok(Self {
-            gone: rejected.map(|it| it.setting().to_owned()).collect(),
-            view,
+        let mut trial = Self {
+            view: deployment.view(tree, cache)?,
+            unwanted: Vec::new(),
+            gone: Vec::new(),
             deployment,
             marks,
             tree,
             last: None,
-        })
+        };
+        if let Some(view) = &trial.view {
+            let revived = trial.revived_containers(view, cache)?;
+            trial.unwanted = [deployment.rejected_containers(view), revived].concat();
+            trial.gone = Vec::from_iter(trial.unwanted.iter().map(|it| it.setting().to_owned()));
+        }
+        Ok(trial)
+    }
+
+    /// Returns the containers that our merges name in order to change them, and that are not there without these.
+    fn revived_containers(&self, view: &View, cache: &mut Cache) -> Result<Vec<Effect>, ReadError> {
+        let (marks, candidates) = (self.marks, self.deployment.containers_of_patches(view));
+        let is_named = |it: &Place| {
+            candidates.iter().any(|container| container.setting() == marks.name(*it))
+                && marks.parent(*it).is_some_and(|list| is_container_list(marks.name(list)))
+                && marks.is_own(*it)
+                // A container that a fix has added has a record.
+                && marks.upwards(*it).all(|outer| marks.record_text(outer).is_none())
+        };
+        let named = Vec::from_iter(marks.places().filter(is_named));
+        if named.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let operations = marks.places().filter(|it| marks.is_change(*it));
+        let removed = Vec::from_iter(named.iter().copied().chain(operations));
+        let effects = self.compared_with(&Removal::new(marks, &removed, &[]).contents(), cache)?;
+        let mut effects = effects.unwrap_or_default();
+        effects.retain(|effect| {
+            effect.hidden.is_none()
+                && candidates
+                    .iter()
+                    .any(|it| (it.subject, &it.path) == (effect.subject, &effect.path))
+                && named.iter().any(|it| marks.name(*it) == effect.setting())
+        });
+        Ok(effects)
+    }
+
+    /// Returns the indices that our operations need, if the files cannot be rendered as they are.
+    pub(super) fn renumbered(&self, cache: &mut Cache) -> Result<Renumbered, ReadError> {
+        let marks = self.marks;
+        let operations = Vec::from_iter(marks.places().filter(|it| marks.is_change(*it)));
+        if self.view.is_some() || operations.is_empty() {
+            return Ok(Renumbered::default());
+        }
+        let without = self.view_of(&Removal::new(marks, &operations, &[]).contents(), cache)?;
+        Ok(without
+            .map(|it| Renumbered::new(marks, &it))
+            .unwrap_or_default())
     }
 
     pub(super) fn view_of(
@@ -90,7 +138,14 @@ impl<'t> Trial<'t> {
             let effects = self.compared_with(&files, cache)?;
             self.last = Some((files, effects));
         }
-        Ok(self.last.as_ref().and_then(|(_, effects)| effects.clone()))
+        let mut effects = self.last.as_ref().and_then(|(_, effects)| effects.clone());
+        let reaches_into_lists =
+            self.marks.is_change(place) || self.marks.is_in_list(place, "images");
+        if let Some(effects) = effects.as_mut().filter(|_| !reaches_into_lists) {
+            *effects = Vec::from_iter(effects.iter().map(|it| it.of_merge().clone()));
+            effects.dedup();
+        }
+        Ok(effects)
     }
 
     /// Returns the fields that a node would change if it had another value. `None` if it has no value to change.
@@ -100,9 +155,13 @@ impl<'t> Trial<'t> {
         cache: &mut Cache,
     ) -> Result<Option<Vec<Effect>>, ReadError> {
         let marks = self.marks;
+        let is_added_name =
+            |it: &Place| marks.node(*it).is("name") && marks.added_name(place).is_some();
         let is_value = |it: &Place| {
             let key = marks.node(*it).key.as_deref().unwrap_or_default();
-            !marks.is_address(*it) && !["op", "path", "from", "$patch"].contains(&key)
+            !marks.is_address(*it)
+                && !["op", "path", "from", "$patch"].contains(&key)
+                && !is_added_name(it)
         };
         let mut values = marks.subtree(place).filter(is_value);
         match values.find_map(|it| Some((it, another(marks, it)?))) {

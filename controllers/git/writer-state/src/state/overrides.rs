@@ -1,14 +1,14 @@
 //! Tells editors, on their objects, of an override that is in the way or was removed, and of an applier that fails.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::observation::Observation;
-use model::overrides::{APPLIER_FAILS, Override};
+use model::overrides::{APPLIER_FAILS, Override, OverrideState, automation_warning};
 use model::{ApplierOwner, DesiredObject, ResourceId, TargetKey};
 
 use super::{BranchState, TargetState};
-use crate::cycle::CleanupOutcome;
+use crate::cycle::{CleanupOutcome, DroppedFix};
 use crate::effect::{Effect, LiveReference, Notice, Occurrence};
 
 /// How many objects of one release are told.
@@ -89,26 +89,88 @@ impl BranchState {
     }
 
     pub(super) fn announce_cleanup(&self, cleanup: CleanupOutcome, effects: &mut Vec<Effect>) {
-        if let (Some(target), Ok(commit)) = (self.targets.get(&cleanup.target), &cleanup.result) {
+        if let Ok(commit) = &cleanup.result {
             for found in &cleanup.overrides {
-                let message = format!(
-                    "the override of {} has ended, and is removed in commit {}",
-                    found.subject(),
-                    commit.short()
-                );
-                let objects = objects_of(target, found).into_iter();
-                effects.extend(objects.map(|it| {
-                    notice(
-                        &cleanup.target,
-                        it,
-                        Notice::OverrideRemoved,
-                        message.clone(),
-                    )
-                }));
+                let news = news_of_cleanup(found, cleanup.is_restoration, commit.short());
+                self.tell_editors(&cleanup.target, found, &news, effects);
             }
         }
         effects.push(Effect::Announce(Box::new(Occurrence::Cleanup(cleanup))));
     }
+
+    pub(super) fn announce_dropped_fix(&self, dropped: &DroppedFix, effects: &mut Vec<Effect>) {
+        let message = format!(
+            "{} has its value from before a fix again, because commit {} has removed that fix; if it is still needed, make the edit again or revert that commit",
+            dropped.report.subject(),
+            dropped.cleanup.short()
+        );
+        self.tell_editors(
+            &dropped.target,
+            &dropped.report,
+            &(Notice::FixDropped, message),
+            effects,
+        );
+    }
+
+    /// Warns of the edits that Flux's image automation will undo.
+    pub(super) fn announce_automated_images(
+        &self,
+        key: &TargetKey,
+        policies: &BTreeMap<ResourceId, String>,
+        effects: &mut Vec<Effect>,
+    ) {
+        effects.extend(policies.iter().filter_map(|(id, policy)| {
+            let object = self.targets.get(key)?.live_object(id)?;
+            Some(notice(
+                key,
+                object,
+                Notice::AutomatedImage,
+                automation_warning(policy),
+            ))
+        }));
+    }
+
+    fn tell_editors(
+        &self,
+        key: &TargetKey,
+        found: &Override,
+        (reason, message): &(Notice, String),
+        effects: &mut Vec<Effect>,
+    ) {
+        let objects = self
+            .targets
+            .get(key)
+            .into_iter()
+            .flat_map(|it| objects_of(it, found));
+        effects.extend(objects.map(|it| notice(key, it, *reason, message.clone())));
+    }
+}
+
+fn news_of_cleanup(found: &Override, is_restoration: bool, commit: &str) -> (Notice, String) {
+    let (notice, what) = match (found.state, found.loss()) {
+        _ if is_restoration => (
+            Notice::OverrideRestored,
+            format!("is restored in commit {commit}, because the commit that ended it is reverted"),
+        ),
+        (OverrideState::Moved, _) => (
+            Notice::OverrideMoved,
+            format!("follows its list item in commit {commit}"),
+        ),
+        (_, Some(cause)) => (
+            Notice::FixDropped,
+            format!(
+                "is removed in commit {commit}, because {cause}; if the fix is still needed, make the edit again"
+            ),
+        ),
+        (_, None) => (
+            Notice::OverrideRemoved,
+            format!("has ended, and is removed in commit {commit}"),
+        ),
+    };
+    (
+        notice,
+        format!("the override of {} {what}", found.subject()),
+    )
 }
 
 /// Returns the live objects that an override is about. For a release those are its workloads, if it has any.

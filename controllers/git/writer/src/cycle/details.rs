@@ -42,6 +42,7 @@ pub(super) fn details(draft: &Draft, outcome: &mut Outcome) -> Details {
         opaque: differences.opaque,
         autoscaler_conflicts: differences.autoscaler_conflicts.into_values().collect(),
         missing_references: differences.missing_references,
+        image_policies: differences.image_policies,
         values_files: differences.in_settings.into_iter().collect(),
         scaled: outcome.scaled.iter().map(|it| it.id.clone()).collect(),
         ..Details::default()

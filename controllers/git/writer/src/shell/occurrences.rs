@@ -20,7 +20,7 @@ impl BranchActor {
         let branch = &self.state.identity().key;
         match &occurrence {
             Occurrence::Cleanup(cleanup) if let Ok(commit) = &cleanup.result => {
-                tracing::info!(%branch, target = %cleanup.target, %commit, "removed overrides");
+                tracing::info!(%branch, target = %cleanup.target, %commit, "committed a cleanup of overrides");
                 if let Some(changes) = &self.changes {
                     changes.note_cleanup(&cleanup.target, commit, &cleanup.overrides);
                 }
@@ -66,7 +66,7 @@ impl BranchActor {
                 let (target, overrides) = (&cleanup.target, cleanup.overrides.len());
                 match &cleanup.result {
                     Ok(commit) => {
-                        tracing::info!(%branch, %target, %commit, overrides, "removed overrides");
+                        tracing::info!(%branch, %target, %commit, overrides, "committed a cleanup of overrides");
                     }
                     Err(words) => {
                         tracing::warn!(%branch, %target, overrides, "the server refused a cleanup: {words}");

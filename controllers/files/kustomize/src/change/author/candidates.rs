@@ -1,16 +1,16 @@
 //! The ways to write some differences as patches, and the choice of the first one that verifies.
 
+use serde_json::Value;
 use yaml::encoding;
 
 use super::{
     Author, Files, Selection, Stage, is_released_patch_image, merge_identity, removes_items,
 };
+use crate::change::alias::Aliases;
 use crate::change::delta::{Delta, Difference};
 use crate::change::merge_patch::{clear_other_sources, delete_appended, merge_into, rebase};
-use crate::change::mergeable::{
-    append_variables, appends_items, drops_items, has_repeated_keys, mergeable, without_last_items,
-    without_spoiled_lists,
-};
+use crate::change::mergeable::{append_variables, drops_items, mergeable, without_spoiled_lists};
+use crate::change::moves::{self, BREAKS_REFERENCE};
 use crate::change::operations::operations;
 use crate::change::own_patches::{Content, Form, Style};
 use crate::change::removed_pairs::{take_removals, use_placeholders};
@@ -30,11 +30,7 @@ impl<'a> Author<'a> {
         desired: &DesiredChange,
         cache: &mut Cache,
     ) -> Result<Option<Files>, BuildError> {
-        let all = mergeable(base.object(), &base.wanted, selected);
-        let merged = match self.scope.is_owned {
-            true => without_last_items(base.object(), &base.wanted, &desired.wanted, all.clone()),
-            false => all.clone(),
-        };
+        let all = mergeable(base.object(), &base.wanted, selected, self.scope.is_owned);
         // A mirror's lists change in our own patch, which is computed anew and so forgets what is undone. People would
         // rather have one patch, unless it has to delete an item.
         let fits_persons_patch = match self.scope.is_owned {
@@ -58,6 +54,11 @@ impl<'a> Author<'a> {
             return Ok(Some(files));
         }
 
+        let merged = all;
+        if self.merge_of(base, &merged, desired).is_none() {
+            self.obstacle.get_or_init(|| BREAKS_REFERENCE.to_owned());
+            return Ok(None);
+        }
         // An index in the place of a copy would fail the build at the base's next change of that item.
         if self.has_next_overlay && self.copy_is_changed_later(base, &merged, desired, cache)? {
             return Ok(None);
@@ -106,6 +107,29 @@ impl<'a> Author<'a> {
         }))
     }
 
+    /// Returns the strategic merge of some differences, if there are any, and the operations that keep its lists in order.
+    /// Returns `None` if no order keeps the references between variables.
+    fn merge_of(
+        &self,
+        base: &Stage<'_>,
+        merged: &[Delta<'_>],
+        desired: &DesiredChange,
+    ) -> Option<(Option<Value>, Vec<Value>)> {
+        let merge = merge_into(merge_identity(&self.own.id), base.object(), merged);
+        let Some(mut merge) = merge.filter(|_| !merged.is_empty()) else {
+            return Some((None, Vec::new()));
+        };
+        let mut moves = Vec::new();
+        if self.scope.is_owned {
+            clear_other_sources(&mut merge, base.object(), merged);
+            moves = moves::arrange(&mut merge, base.object(), &desired.wanted)?;
+        }
+        if self.own.has_target() {
+            use_placeholders(&mut merge, base.object());
+        }
+        Some((Some(merge), moves))
+    }
+
     /// Returns the files with a strategic merge of some differences, and with operations for what differs after it.
     fn patches<'n>(
         &self,
@@ -115,30 +139,30 @@ impl<'a> Author<'a> {
         desired: &DesiredChange,
         cache: &mut Cache,
     ) -> Result<Option<Files>, BuildError> {
-        let mut merge = merge_into(merge_identity(&self.own.id), base.object(), &merged)
-            .filter(|_| !merged.is_empty());
-        if let Some(merge) = merge.as_mut().filter(|_| self.scope.is_owned) {
-            clear_other_sources(merge, base.object(), &merged);
-        }
-        if let Some(merge) = merge.as_mut().filter(|_| self.own.has_target()) {
-            use_placeholders(merge, base.object());
-        }
+        let Some((mut merge, moves)) = self.merge_of(base, &merged, desired) else {
+            return Ok(None);
+        };
         let only_merge = Content {
             merge: merge.clone(),
-            operations: Vec::new(),
+            operations: moves.clone(),
             aliases: base.aliases.entries.clone(),
         };
         let Some(files) = self.own.write(only_merge, style) else {
             return Ok(None);
         };
-        let Some(stage) = self.stage(&files, desired, cache)? else {
+        let Some(mut stage) = self.stage(&files, desired, cache)? else {
             return Ok(None);
         };
+        // No merge reaches the containers of a custom kind, so an operation has to name the alias.
+        if self.scope.is_owned && !base.aliases.entries.is_empty() {
+            (stage.aliases, stage.wanted) =
+                Aliases::of(&self.own.id, stage.object(), &stage.wanted);
+        }
         let mut rest = stage.deltas();
         let removals = merge.as_ref().map(|merge| take_removals(merge, &mut rest));
-        let appended = Vec::from_iter(rest.extract_if(.., |delta| {
-            append_variables(delta) || (self.scope.is_owned && appends_items(stage.object(), delta))
-        }));
+        let appended = Vec::from_iter(
+            rest.extract_if(.., |delta| !self.scope.is_owned && append_variables(delta)),
+        );
 
         if let Some(fewer) = without_spoiled_lists(base.object(), &base.wanted, &merged, &rest) {
             return self.patches(base, fewer, (selection, style), desired, cache);
@@ -147,12 +171,6 @@ impl<'a> Author<'a> {
             return Ok(None);
         }
 
-        if self.scope.is_owned
-            && appended.iter().any(|it| appends_items(stage.object(), it))
-            && !has_repeated_keys(stage.object(), &[])
-        {
-            merge.get_or_insert_with(|| merge_identity(&self.own.id));
-        }
         if let Some(merge) = &mut merge {
             for delta in &appended {
                 delete_appended(merge, stage.object(), delta);
@@ -166,7 +184,7 @@ impl<'a> Author<'a> {
             return Ok(None);
         }
         selected.extend(removals.iter().flatten());
-        let operations = operations(stage.object(), &selected);
+        let operations = [moves, operations(stage.object(), &selected)].concat();
         let aliases = base.aliases.entries.clone();
         Ok(self.own.write(
             Content {

@@ -17,6 +17,7 @@ use super::delta::{Delta, Difference, Item, deltas};
 use super::own_patches::{Content, OwnPatches, Style};
 use super::route::Router;
 use super::scope::Scope;
+use super::source::below;
 use super::{DesiredChange, in_place, position, route_changes};
 use crate::graph::graph_of;
 use crate::node::{ImagePart, Node, Supplier};
@@ -145,7 +146,7 @@ impl<'a> Author<'a> {
         let Some((without, mut base)) = self.base(desired, cache)? else {
             return Ok(None);
         };
-        (base.aliases, base.wanted) = Aliases::of(&self.own.id, &base.deltas(), &base.wanted);
+        (base.aliases, base.wanted) = Aliases::of(&self.own.id, base.object(), &base.wanted);
         match base.aliases.entries.is_empty() {
             true => Ok(None),
             false => self.author_on(&without, &base, desired, cache),
@@ -275,6 +276,7 @@ impl<'a> Author<'a> {
             unroutable.contains(delta)
                 || earlier.iter().any(|it| delta.includes(it))
                 || stage.aliases.ways.contains(&delta.way)
+                || (self.scope.is_owned && adds_null_to_patch(stage.object(), delta))
         };
         Ok(deltas.iter().filter(is_selected).collect())
     }
@@ -325,6 +327,16 @@ impl<'a> Author<'a> {
         );
         Ok(rest.refused.is_empty().then_some(files))
     }
+}
+
+/// Whether a difference is a null in a map that a patch supplies. In a merge, that would only remove the key.
+fn adds_null_to_patch(object: &Node, delta: &Delta<'_>) -> bool {
+    let map = delta
+        .way
+        .split_last()
+        .and_then(|(_, way)| below(object, way));
+    matches!(delta.difference, Difference::Added(Value::Null))
+        && map.is_some_and(|it| matches!(it.supplier, Supplier::Patch(_)))
 }
 
 fn removes_items(delta: &Delta<'_>) -> bool {

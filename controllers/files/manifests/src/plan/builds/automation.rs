@@ -1,15 +1,16 @@
-//! Refuses an override of a value that Flux's image automation updates, unless it can lapse with the next release.
+//! Gives an image that Flux's image automation updates an entry that lapses with the next release. Any other override
+//! would hide that release, and an edit of the marked line lasts only until the automation runs.
 //!
 //! A copy of the marker would not do: the automation's `update.path` need not include the overlay.
 
 use std::collections::BTreeSet;
 
-use kustomize::automation::AutomatedValues;
+use kustomize::automation::{AutomatedValues, ChangedLine};
 use kustomize::change::marker::MARKER;
 use kustomize::overlay::Overlay;
 use model::image::Image;
 use model::version::Version;
-use model::{FolderPath, ReadError, Refusal, ResourceId};
+use model::{Content, FileEntry, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::built::Changes;
 use crate::plan::pass::Pass;
@@ -53,6 +54,82 @@ impl Pass<'_, '_> {
         Ok(self
             .render_alike(roots, changed, &lapsing)?
             .then_some(lapsing))
+    }
+
+    /// Replaces the edits of marked lines by lapsing entries, if every build has a place for them and renders the same.
+    pub(in crate::plan) fn spare_automated_lines<'i>(
+        &mut self,
+        edited: impl Iterator<Item = &'i ResourceId>,
+        changed: &mut Changes,
+    ) -> Result<(), ReadError> {
+        let mut spared = changed.clone();
+        for file in changed.keys() {
+            let (old, new) = (
+                self.text_on(&self.changed, file)?,
+                self.text_on(changed, file)?,
+            );
+            let lines = ChangedLine::all(&old, &new);
+            if !lines.is_empty() {
+                let restore = |text: String, it: &ChangedLine<'_>| text.replacen(it.new, it.old, 1);
+                let text = lines.iter().fold(new.clone(), restore);
+                spared.insert(file.clone(), Some(text.into_bytes()));
+            }
+        }
+        if spared == *changed {
+            return Ok(());
+        }
+
+        let (folder, mut roots) = (self.folder, BTreeSet::new());
+        for made in edited.flat_map(|id| folder.made(id)) {
+            let (Some((render, object)), Some(later)) =
+                (folder.object(made), self.render_on(&made.root, changed)?)
+            else {
+                return Ok(());
+            };
+            let overlays = folder.graph().overlays_of(render, object);
+            let mut places = overlays.into_iter().map(|it| &it.path);
+            let place = places.find(|it| self.refuse_file(&[&made.root], it).is_none());
+            let (Some(place), Some(later)) = (place, later.objects.get(made.at)) else {
+                return Ok(());
+            };
+            for images in AutomatedValues::of(self.tree, render, object)?.changed_images(later) {
+                let text = self.text_on(&spared, place)?;
+                let Some(text) = kustomize::lapsing::with_entry(&text, &images) else {
+                    return Ok(());
+                };
+                spared.insert(place.clone(), Some(text.into_bytes()));
+            }
+            roots.insert(&made.root);
+        }
+
+        if self.render_alike(roots, changed, &spared)? {
+            for file in changed.keys() {
+                let is_as_before =
+                    self.text_on(&spared, file)? == self.text_on(&Changes::new(), file)?;
+                if is_as_before && spared[file] != changed[file] {
+                    spared.remove(file);
+                }
+            }
+            *changed = spared;
+        }
+        Ok(())
+    }
+
+    /// Returns a file after some changes. One that is absent or not UTF-8 is empty.
+    fn text_on(&self, changes: &Changes, file: &RepoPath) -> Result<String, ReadError> {
+        let bytes = match (changes.get(file), self.tree.files.get(file)) {
+            (Some(bytes), _) => bytes.clone(),
+            (None, Some(FileEntry::Regular { content, .. })) => {
+                match self.tree.contents.read(content)? {
+                    Content::Bytes(bytes) => Some(bytes.to_vec()),
+                    Content::TooLarge { .. } => None,
+                }
+            }
+            (None, _) => None,
+        };
+        Ok(bytes
+            .and_then(|it| String::from_utf8(it).ok())
+            .unwrap_or_default())
     }
 
     /// Lets an entry match all tags if the base's next release could be below its version. Only a cleanup ends it then.

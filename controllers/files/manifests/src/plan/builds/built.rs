@@ -18,7 +18,7 @@ use crate::plan::refuse;
 use crate::plan::settle::normalizer;
 use crate::plan::unwritten::Comparison;
 use crate::plan::wanted::{comparable_in, scaled, wanted, without_namespace};
-use kustomize::change::{DesiredChange, ObjectKey, change_render};
+use kustomize::change::{DesiredChange, ObjectKey, change_render, follow_copies};
 use kustomize::fidelity::{divergences, has_tokens, keep_known, keep_rendered};
 use kustomize::overlay::Overlay;
 use kustomize::supplier::supplier;
@@ -206,13 +206,40 @@ impl Pass<'_, '_> {
         for id in &remaining {
             match self.try_changes(&BTreeSet::from([id.clone()]))? {
                 Ok(tried) => self.take_changes(tried)?,
-                Err(refusal) => self.refuse(id, *refusal),
+                Err(refusal) => match self.try_with_copies(id)? {
+                    Some(tried) => self.take_changes(tried)?,
+                    None => self.refuse(id, *refusal),
+                },
             }
         }
         if self.policy.edits_base_as_last_resort() {
             self.write_refused_as_last_resort(ids)?;
         }
         Ok(())
+    }
+
+    /// Tries an edit again with the fields that only repeat it. A mirror has to give the live object exactly.
+    fn try_with_copies(&mut self, id: &ResourceId) -> Result<Option<Tried>, ReadError> {
+        if !self.policy.is_owned() {
+            return Ok(None);
+        }
+        let (folder, exact) = (self.folder, self.build_changes.clone());
+        let mut has_copies = false;
+        for made in folder.made(id) {
+            let desired = self
+                .build_changes
+                .get_mut(&made.root)
+                .and_then(|it| it.get_mut(id));
+            if let Some((desired, (_, rendered))) = desired.zip(folder.object(made)) {
+                has_copies |= follow_copies(&rendered.node, &mut desired.wanted);
+            }
+        }
+        let tried = has_copies.then(|| self.try_changes(&BTreeSet::from([id.clone()])));
+        let tried = tried.transpose()?.and_then(Result::ok);
+        if tried.is_none() {
+            self.build_changes = exact;
+        }
+        Ok(tried)
     }
 
     /// An object that the files with other readers cannot take either keeps its first refusal.
@@ -362,6 +389,9 @@ impl Pass<'_, '_> {
             }
         }
         if self.policy.kustomize.cleans_overrides {
+            if self.policy.is_owned() {
+                self.spare_automated_lines(tried.landed.keys(), &mut tried.changed)?;
+            }
             self.keep_entries_ahead(&self.builds_of(ids), &mut tried.changed)?;
         }
         if let Some(refusal) = self.fan_in(ids, &mut tried)? {

@@ -37,6 +37,8 @@ pub struct Differences {
     pub autoscaler_conflicts: BTreeMap<ResourceId, String>,
     /// The warnings about written workloads that now need an object which Git does not have.
     pub missing_references: Vec<String>,
+    /// The objects whose edits go to a line that Flux's image automation sets again, each with that ImagePolicy.
+    pub image_policies: BTreeMap<ResourceId, String>,
     /// The objects whose doubted fields equal their documents after all.
     pub agreeing: BTreeSet<ResourceId>,
     /// The fields in which a working copy gets something that looks like a credential.

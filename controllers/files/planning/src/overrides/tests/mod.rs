@@ -1,5 +1,6 @@
 //! A repository in memory, in which an editor makes fixes and a colleague commits below them.
 
+mod exact;
 mod overlays;
 mod stored;
 mod values;
@@ -76,6 +77,8 @@ struct Repository {
     survey: Survey,
     /// The edited object.
     live: String,
+    /// Those that will undo the last edit.
+    image_policies: Vec<String>,
 }
 
 impl Repository {
@@ -107,6 +110,7 @@ impl Repository {
             folder: Folder::new(FolderPath::root()),
             survey: Survey::default(),
             live: live.to_owned(),
+            image_policies: Vec::new(),
             policy,
         };
         let common = [
@@ -194,6 +198,7 @@ impl Repository {
             }
         }
         self.live = after;
+        self.image_policies = outcome.differences.image_policies.into_values().collect();
         Ok(outcome.differences.override_notes)
     }
 

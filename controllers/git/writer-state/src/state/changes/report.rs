@@ -130,6 +130,7 @@ impl Report {
             }
             if let Some(details) = &mut entry.edit {
                 details.side_effects.clone_from(&result.side_effects);
+                details.image_policy.clone_from(&result.image_policy);
             }
         }
         self.add_values(&mut entry, &paths, config, ledger);

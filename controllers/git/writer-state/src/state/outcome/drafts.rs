@@ -136,6 +136,7 @@ impl BranchState {
                 .map(|it| report_refused(&key, it))
                 .chain(reported(&key, others)),
         );
+        self.announce_automated_images(&key, &verdict.details.image_policies, effects);
         for message in verdict.details.missing_references.iter().cloned() {
             effects.push(Effect::Announce(Box::new(Occurrence::MissingReference {
                 target: key.clone(),

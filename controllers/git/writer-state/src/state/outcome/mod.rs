@@ -88,6 +88,9 @@ impl BranchState {
         for cleanup in outcome.cleanups {
             self.announce_cleanup(cleanup, effects);
         }
+        for dropped in &outcome.dropped_fixes {
+            self.announce_dropped_fix(dropped, effects);
+        }
         let has_moved = outcome.lost_races > 0;
         for replay in outcome.replayed {
             self.take_replay(now, replay, has_moved, effects);

@@ -2,6 +2,7 @@
 
 use model::{CommitId, Content, Contents as _, FileEntry, FolderPath, RepoPath};
 use planning::overrides::{Cause, Found};
+use repository::CommitHeader;
 
 use super::Index;
 use crate::cycle::CycleError;
@@ -105,7 +106,7 @@ impl Cycle<'_> {
         Ok(walk.open)
     }
 
-    fn overrides_in(
+    pub(super) fn overrides_in(
         &mut self,
         target: &TargetConfig,
         commit: &CommitId,
@@ -132,7 +133,8 @@ impl Cycle<'_> {
             let Some((parent, changed)) = self.step_back(&commit)? else {
                 break;
             };
-            if changed.contains(file) && !self.has_line(&parent, file, &found.line)? {
+            let has_line = |text: String| text.contains(&found.line);
+            if changed.contains(file) && !self.text_in(&parent, file)?.is_some_and(has_line) {
                 return Ok(Some(commit).filter(|it| it != end));
             }
             commit = parent;
@@ -141,7 +143,7 @@ impl Cycle<'_> {
     }
 
     /// Returns the first parent of a commit, and the files that differ from it.
-    fn step_back(
+    pub(super) fn step_back(
         &mut self,
         commit: &CommitId,
     ) -> Result<Option<(CommitId, Vec<RepoPath>)>, CycleError> {
@@ -152,20 +154,25 @@ impl Cycle<'_> {
         Ok(Some((parent, changed.map_err(|error| from_store(&error))?)))
     }
 
-    fn has_line(
+    pub(super) fn header(&mut self, commit: &CommitId) -> Result<CommitHeader, CycleError> {
+        let header = self.git.opened_store()?.header(commit);
+        header.map_err(|error| from_store(&error))
+    }
+
+    pub(super) fn text_in(
         &mut self,
         commit: &CommitId,
         file: &RepoPath,
-        line: &str,
-    ) -> Result<bool, CycleError> {
+    ) -> Result<Option<String>, CycleError> {
         let store = self.git.opened_store()?;
         let snapshot = store.snapshot(commit, &FolderPath::root());
         let snapshot = snapshot.map_err(|error| from_store(&error))?;
         let Some(FileEntry::Regular { content, .. }) = snapshot.files.get(file) else {
-            return Ok(false);
+            return Ok(None);
         };
-        Ok(
-            matches!(store.read(content), Ok(Content::Bytes(it)) if String::from_utf8_lossy(&it).contains(line)),
-        )
+        Ok(match store.read(content) {
+            Ok(Content::Bytes(bytes)) => String::from_utf8(bytes.to_vec()).ok(),
+            _ => None,
+        })
     }
 }

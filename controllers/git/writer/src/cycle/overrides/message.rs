@@ -3,9 +3,9 @@
 use model::CommitId;
 use planning::overrides::Found;
 
+use super::Purpose;
 use crate::commit_message::cleanup::{self, Named, Removed};
 use crate::cycle::CycleError;
-use crate::cycle::cycle_error::from_store;
 use crate::cycle::order::Cycle;
 use crate::message::TargetConfig;
 
@@ -16,9 +16,22 @@ impl Cycle<'_> {
     pub(super) fn cleanup_message(
         &mut self,
         target: &TargetConfig,
-        cause: &CommitId,
+        purpose: Purpose<'_>,
         overrides: &[Found],
     ) -> Result<String, CycleError> {
+        let cause = match purpose {
+            Purpose::Cleanup { cause } => cause,
+            Purpose::Restoration { cleanup, revert } => {
+                let reports = Vec::from_iter(overrides.iter().flat_map(|it| it.reports.clone()));
+                let commits = (cleanup, &self.named(revert)?);
+                return Ok(cleanup::restoration(
+                    &target.wording,
+                    &target.key.name,
+                    commits,
+                    &reports,
+                ));
+            }
+        };
         let mut removed = Vec::new();
         for (at, found) in overrides.iter().enumerate() {
             let fix = (at < MAX_SEARCHED).then(|| self.fix_of(found, cause));
@@ -41,8 +54,7 @@ impl Cycle<'_> {
     }
 
     fn named(&mut self, commit: &CommitId) -> Result<Named, CycleError> {
-        let header = self.git.opened_store()?.header(commit);
-        let header = header.map_err(|error| from_store(&error))?;
+        let header = self.header(commit)?;
         Ok(Named {
             commit: commit.clone(),
             author: header.author.map(|it| it.name).unwrap_or_default(),

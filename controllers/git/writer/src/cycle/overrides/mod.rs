@@ -1,10 +1,12 @@
-//! Follows the overrides of each target from commit to commit, and removes those that a commit has ended.
+//! Follows the overrides of each target from commit to commit, removes those that a commit has ended, and restores them
+//! when that commit is reverted.
 //!
 //! A cleanup follows from Git alone, so it has no journal entry and is no pending write: after any failure the next cycle
 //! finds it again. Once pushed, it is fetched and treated like the commit of a colleague.
 
 mod causes;
 mod message;
+mod reverts;
 
 use std::collections::BTreeMap;
 
@@ -35,6 +37,24 @@ struct OfTarget {
     scanned: Option<(CommitId, Vec<Found>)>,
     /// The commits up to this one need no cleanup any more.
     handled: Option<CommitId>,
+    cleanups: reverts::Cleanups,
+}
+
+/// What a commit of ours answers.
+#[derive(Clone, Copy)]
+enum Purpose<'c> {
+    Cleanup {
+        cause: &'c CommitId,
+    },
+    Restoration {
+        cleanup: &'c CommitId,
+        revert: &'c CommitId,
+    },
+}
+
+/// Our own committer would make a cleanup an edit, whose values a snapshot expects to be live already.
+fn cleanup_committer(own: &Signature) -> Signature {
+    Signature::cleaned(&format!("{} cleanup", own.name), &own.email)
 }
 
 /// The two indexes of a folder.
@@ -49,10 +69,14 @@ impl OverrideLog {
         self.0.retain(|key, _| is_configured(key));
     }
 
+    fn known(&mut self, target: &TargetConfig) -> &mut OfTarget {
+        self.0.entry(target.key.clone()).or_default()
+    }
+
     fn of(&mut self, target: &TargetConfig, policy: &Policy) -> &mut OfTarget {
         // After a restart, the commits that were pushed meanwhile are still new.
         let recorded = target.coordination.as_ref().map(|it| &it.recorded);
-        let known = self.0.entry(target.key.clone()).or_default();
+        let known = self.known(target);
         if known.handled.is_none() {
             known.handled = recorded.and_then(|it| it.base_commit.clone());
         }
@@ -130,62 +154,72 @@ impl Cycle<'_> {
             return Ok(());
         };
         for target in self.request.targets.clone() {
-            let Some((since, candidates)) = self.candidates(&target, &tip) else {
+            let Some((since, found)) = self.unhandled(&target, &tip) else {
                 continue;
             };
-            let ended = self.ended_since(&target, (&since, &tip), candidates)?;
-            let mut is_due = false;
-            for (cause, found) in &ended {
-                let plan = |site: &mut Site<'_, '_>, _: &mut Survey| clean_up(site, found);
-                let cleanup = self.git.at_site((&target, Index::Tip), &tip, plan)?;
-                if let Some(cleanup) = cleanup.filter(|it| !it.removed.is_empty()) {
-                    is_due |= self.carry_out(&target, (cause, &tip), &cleanup)?;
-                }
-            }
-            if let Some(known) = self
-                .git
-                .overrides
-                .0
-                .get_mut(&target.key)
-                .filter(|_| !is_due)
-            {
-                known.handled = Some(tip.clone());
+            let is_due =
+                self.cleans_overrides(&target) && self.answer(&target, (&since, &tip), found)?;
+            if !is_due {
+                self.git.overrides.known(&target).handled = Some(tip.clone());
             }
         }
         Ok(())
     }
 
-    /// Returns the last handled commit, and the overrides that a later one may have ended.
-    fn candidates(&self, target: &TargetConfig, tip: &CommitId) -> Option<(CommitId, Vec<Found>)> {
+    /// Restores and removes what the commits after `since` call for. Returns whether they need another cycle.
+    fn answer(
+        &mut self,
+        target: &TargetConfig,
+        (since, tip): (&CommitId, &CommitId),
+        mut found: Vec<Found>,
+    ) -> Result<bool, CycleError> {
+        let follow_up = self.follow_up(target, (since, tip), &found)?;
+        let mut is_due = follow_up.is_due;
+
+        found.retain(Found::may_be_cleaned);
+        for (cause, found) in &self.ended_since(target, (since, tip), found)? {
+            let plan = |site: &mut Site<'_, '_>, _: &mut Survey| clean_up(site, found);
+            let cleanup = self.git.at_site((target, Index::Tip), tip, plan)?;
+            if let Some(cleanup) = cleanup.filter(|it| !it.overrides.is_empty()) {
+                is_due |= self.carry_out(target, (Purpose::Cleanup { cause }, tip), &cleanup)?;
+            }
+        }
+        // Another cycle would find them again.
+        if !is_due {
+            self.outcome.dropped_fixes.extend(follow_up.dropped);
+        }
+        Ok(is_due)
+    }
+
+    /// Returns the last handled commit, and the overrides of the tip if that is a later one.
+    fn unhandled(&self, target: &TargetConfig, tip: &CommitId) -> Option<(CommitId, Vec<Found>)> {
         let known = self.git.overrides.0.get(&target.key)?;
         let (_, found) = known.scanned.as_ref().filter(|(commit, _)| commit == tip)?;
-        let since = known.handled.clone().filter(|it| it != tip)?;
-        let is_on = target.kustomize.cleans_overrides
+        Some((known.handled.clone().filter(|it| it != tip)?, found.clone()))
+    }
+
+    fn cleans_overrides(&self, target: &TargetConfig) -> bool {
+        target.kustomize.cleans_overrides
             && !target.suspended
             && self.git.proposal.is_none()
-            && self
-                .git
-                .base_commit
-                .as_ref()
-                .is_some_and(|it| it.tip.is_some());
-        let candidates = found.iter().filter(|it| is_on && it.may_be_cleaned());
-        Some((since, candidates.cloned().collect()))
+            && (self.git.base_commit.as_ref()).is_some_and(|it| it.tip.is_some())
     }
 
     /// Pushes a cleanup, or leaves it to the next cycle. Returns `false` if the host refuses it.
     fn carry_out(
         &mut self,
         target: &TargetConfig,
-        (cause, tip): (&CommitId, &CommitId),
+        (purpose, tip): (Purpose<'_>, &CommitId),
         cleanup: &Cleanup,
     ) -> Result<bool, CycleError> {
-        let overrides = Vec::from_iter(cleanup.removed.iter().flat_map(|it| it.reports.clone()));
+        let overrides = Vec::from_iter(cleanup.overrides.iter().flat_map(|it| it.reports.clone()));
         // Edits come first, and one cycle moves the branch only once.
         let is_first_push = self.pending.is_empty()
             && self.outcome.published.is_none()
             && !self.outcome.wants_next_cycle;
         if is_first_push {
-            let message = self.cleanup_message(target, cause, &cleanup.removed)?;
+            let message = self.cleanup_message(target, purpose, &cleanup.overrides)?;
+            self.git.overrides.known(target).cleanups.has_new = true;
             let result = match self.push_cleanup(tip, cleanup, message)? {
                 PushOutcome::Landed { tip } => Some(Ok(tip)),
                 PushOutcome::Refused { text } => Some(Err(text)),
@@ -202,6 +236,7 @@ impl Cycle<'_> {
                 .extend(result.map(|result| CleanupOutcome {
                     target: target.key.clone(),
                     overrides: overrides.clone(),
+                    is_restoration: matches!(purpose, Purpose::Restoration { .. }),
                     result,
                 }));
             if is_refused {
@@ -236,8 +271,7 @@ impl Cycle<'_> {
         let author = self.request.committer.clone();
         let text = CommitText {
             message,
-            // Our own committer would make it an edit, whose values a snapshot expects to be live already.
-            committer: Signature::cleaned(&format!("{} cleanup", author.name), &author.email),
+            committer: cleanup_committer(&author),
             author,
             time_ms: self.request.started_at,
         };

@@ -1,0 +1,170 @@
+//! Undoes a cleanup with its cause, from the cleanup's own diff.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use kustomize::change::marker::has_record;
+use model::overrides::{Override, OverrideState};
+use model::{FileTree, ReadError, RepoPath};
+
+use super::cleanup::{Cleanup, changes_only_their_fields, is_verified, without};
+use super::deployment::keys_of;
+use super::removal::Contents;
+use super::survey::{Found, examine};
+use super::{Site, inverse};
+
+/// The text of each file of a cleanup, before and after it.
+#[derive(Debug, Clone, Default)]
+pub struct CleanupDiff(pub BTreeMap<RepoPath, [Option<String>; 2]>);
+
+/// What the revert of a cleanup's cause leads to.
+#[derive(Debug)]
+pub enum Restoration {
+    /// No override is missed.
+    Needless,
+    Planned(Cleanup),
+    /// These overrides would apply again, and cannot be put back.
+    Impossible(Vec<Override>),
+}
+
+impl CleanupDiff {
+    fn removes(&self, found: &Found) -> bool {
+        let count = |text: &Option<String>| {
+            text.as_ref()
+                .map_or(0, |it| it.matches(&found.line).count())
+        };
+        let file = found.reports.first().and_then(|it| self.0.get(&it.file));
+        file.is_some_and(|[before, after]| count(before) > count(after))
+    }
+
+    /// Returns its files without it; `None` if its lines have changed since.
+    fn reverted(&self, tree: FileTree<'_>) -> Result<Option<Contents>, ReadError> {
+        let mut files = Contents::new();
+        for (file, [before, after]) in &self.0 {
+            let text = match (before, after, super::text_of(tree, file)?) {
+                (Some(before), None, None) => Some(before.clone()),
+                (Some(before), Some(after), Some(now)) => inverse::reverted([before, after], &now),
+                _ => None,
+            };
+            let Some(text) = text else {
+                return Ok(None);
+            };
+            files.insert(file.clone(), Some(text.into_bytes()));
+        }
+        Ok(Some(files))
+    }
+
+    /// Returns the overrides that it has removed, as they would be in a site if they were put back.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read.
+    pub fn removed_overrides(&self, site: &mut Site<'_, '_>) -> Result<Vec<Found>, ReadError> {
+        let Some(files) = self.reverted(site.tree)? else {
+            return Ok(Vec::new());
+        };
+        let mut found = site.with_files(&files, |site| overrides_in(site, &files))?;
+        found.retain(|it| self.removes(it));
+        Ok(found)
+    }
+
+    /// Plans to put its overrides back, after a revert of its cause. `earlier` are the overrides before that cause, and `now`
+    /// those of the site.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read.
+    pub fn restore(
+        &self,
+        site: &mut Site<'_, '_>,
+        earlier: &[Found],
+        now: &[Found],
+    ) -> Result<Restoration, ReadError> {
+        let is_missed = |it: &&Found| self.removes(it) && !it.is_replaced_by_one_of(now);
+        let missed = Vec::from_iter(earlier.iter().filter(is_missed));
+        if missed.is_empty() {
+            return Ok(Restoration::Needless);
+        }
+        let impossible =
+            || Restoration::Impossible(missed.iter().flat_map(|it| it.reports.clone()).collect());
+        let Some(mut files) = self.reverted(site.tree)? else {
+            return Ok(impossible());
+        };
+        let mut back = site.with_files(&files, |site| overrides_in(site, &files))?;
+        // Another object may have an override with the same line.
+        back.retain(|it| self.removes(it) && now.iter().all(|other| other.identity != it.identity));
+        if back.is_empty() || back.iter().any(|it| it.state == OverrideState::Unknown) {
+            return Ok(impossible());
+        }
+
+        // An override stays away from a value that somebody has set since.
+        let applies_again = |it: &Found| {
+            missed.iter().any(|old| {
+                old.identity == it.identity && (it.is_needed() || it.hidden == old.hidden)
+            })
+        };
+        let (due, overtaken): (Vec<_>, Vec<_>) = back.into_iter().partition(applies_again);
+        let Some(first) = due.first() else {
+            return Ok(Restoration::Needless);
+        };
+        if !overtaken.is_empty() {
+            let overtaken = Vec::from_iter(&overtaken);
+            match site.with_files(&files, |site| without(site, &overtaken))? {
+                Some((_, fewer)) => files.extend(fewer),
+                None => return Ok(impossible()),
+            }
+        }
+        files.retain(|file, content| content.is_some() || site.tree.files.get(file).is_some());
+
+        let (tip, recorded) = (site.tree, files_with_record(&files));
+        let deployment = site.with_files(&files, |site| {
+            let Some(deployment) = site.deployment(&first.key, &recorded)? else {
+                return Ok(None);
+            };
+            let (tree, due) = (site.tree, Vec::from_iter(&due));
+            let is_exact = site.with_cache(|_, cache| {
+                changes_only_their_fields(&deployment, [tree, tip], (&due, &recorded), cache)
+            })?;
+            Ok(is_exact.then_some(deployment))
+        })?;
+        Ok(match deployment {
+            Some(it) if is_verified(site, &it, &files)? => Restoration::Planned(Cleanup {
+                files,
+                overrides: due,
+            }),
+            _ => impossible(),
+        })
+    }
+}
+
+impl Found {
+    /// Whether it hides the value that it has recorded.
+    pub fn is_needed(&self) -> bool {
+        self.state == OverrideState::Needed
+    }
+
+    /// Whether a later fix of its field is among some overrides.
+    pub fn is_replaced_by_one_of(&self, others: &[Self]) -> bool {
+        let mut theirs = others.iter().flat_map(|it| &it.reports);
+        theirs.any(|other| {
+            self.reports
+                .iter()
+                .any(|own| own.subject() == other.subject())
+        })
+    }
+}
+
+fn files_with_record(files: &Contents) -> BTreeSet<RepoPath> {
+    let has_one = |bytes: &Vec<u8>| has_record(&String::from_utf8_lossy(bytes));
+    let files = files
+        .iter()
+        .filter(|(_, bytes)| bytes.as_ref().is_some_and(has_one));
+    files.map(|(file, _)| file.clone()).collect()
+}
+
+fn overrides_in(site: &mut Site<'_, '_>, files: &Contents) -> Result<Vec<Found>, ReadError> {
+    let mut recorded = files_with_record(files);
+    recorded.retain(|it| site.may_have_overrides(it));
+    let mut found = Vec::new();
+    for (key, files) in keys_of(site.folder, &recorded) {
+        found.extend(examine(site, &key, &files)?);
+    }
+    Ok(found)
+}

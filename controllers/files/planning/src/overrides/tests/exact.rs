@@ -1,0 +1,163 @@
+//! An override changes one field, and its end surprises nobody. The judge in `differential` has the random histories.
+
+use std::collections::BTreeSet;
+
+use kustomize::change::{DesiredChange, Normalizer, ObjectKey, Scope, change_render};
+use kustomize::{Cache, PatchMode};
+use model::overrides::OverrideState::{Lapsed, Needed};
+use serde_json::json;
+
+use super::overlays::{BASE, WEB, overlay};
+use super::{OVERLAY, RESOURCES, Repository};
+
+const MODE: &str = "        - {name: MODE, value: fast}\n";
+const POLICY: &str = r#" # {"$imagepolicy": "flux-system:web"}"#;
+
+fn with_variables(variables: &str) -> Repository {
+    let mut repository = overlay();
+    repository.push(BASE, MODE, variables);
+    repository.live = repository.text(BASE);
+    repository
+}
+
+fn assert_renders_as_live(repository: &Repository) {
+    let root = model::FolderPath::new("production").unwrap();
+    let render = kustomize::build(repository.files.tree(), &root).unwrap();
+    let live = yaml::values(&repository.live).unwrap().remove(0);
+    assert_eq!(
+        render.objects[0].node.to_value(),
+        live,
+        "{}",
+        repository.own_files()
+    );
+}
+
+#[test]
+fn a_last_variable_stays_last_in_a_short_patch() {
+    let mut repository = with_variables(&format!("{MODE}        - {{name: POOL, value: small}}\n"));
+    repository.push(
+        BASE,
+        "      - name: proxy\n        image: proxy:1.0\n        workingDir: /one\n",
+        "",
+    );
+    repository.live = repository.text(BASE);
+    repository.fix("small", "huge");
+    assert_renders_as_live(&repository);
+    let patches = repository.text(OVERLAY);
+    assert!(
+        patches.lines().count() - RESOURCES.lines().count() <= 20,
+        "{patches}"
+    );
+
+    repository.fix("huge}\n", "huge}\n        - {name: TRACE, value: all}\n");
+    assert_renders_as_live(&repository);
+    repository.release(BASE, "small", "huge");
+    assert_renders_as_live(&repository);
+    assert_eq!(repository.text(OVERLAY).matches("op: move").count(), 1);
+}
+
+#[test]
+fn a_variable_goes_behind_the_one_that_it_names_or_is_refused() {
+    let url = "        - {name: URL, value: '$(MODE)/a'}\n";
+    let mut repository = with_variables(&[MODE, url].concat());
+    repository.fix("/a", "/b");
+    assert_renders_as_live(&repository);
+
+    let mut repository =
+        with_variables(&[MODE, url, "        - {name: PAGE, value: '$(URL)/x'}\n"].concat());
+    let refusal = repository.try_fix("/a", "/b").unwrap_err();
+    assert!(refusal.contains("$(NAME)"), "{refusal}");
+}
+
+#[test]
+fn a_label_that_repeats_the_tag_follows_it() {
+    let mut repository = overlay();
+    let settings = "images:\n- name: example.com/web\n  newTag: v1\nreplacements:\n\
+        - source: {kind: Deployment, fieldPath: 'spec.template.spec.containers.[name=app].image', options: {delimiter: ':', index: 1}}\n  \
+        targets: [{select: {kind: Deployment}, fieldPaths: [metadata.labels.tier]}]\n";
+    repository.put(OVERLAY, &[RESOURCES, settings].concat());
+    repository.live = WEB.replace("web:1.0", "web:v1").replace("front", "v1");
+    repository.fix("web:v1", "web:v2");
+    assert_eq!(
+        repository.text(OVERLAY),
+        [RESOURCES, &settings.replace("v1", "v2")].concat()
+    );
+}
+
+#[test]
+fn a_rollback_spares_a_private_line_that_image_automation_writes() {
+    let own = "production/web.yaml";
+    let document = WEB.replace("web:1.0", &format!("web:1.4{POLICY}"));
+    let mut repository = Repository::new(
+        &[(OVERLAY, "resources:\n- web.yaml\n"), (own, &document)],
+        &document,
+    );
+    repository.fix("web:1.4", "web:1.3");
+    assert_eq!(repository.text(own), document);
+    assert_renders_as_live(&repository);
+    assert_eq!(repository.states(), [Needed]);
+    assert_eq!(repository.release(own, "web:1.4", "web:1.5"), [Lapsed]);
+}
+
+#[test]
+fn an_automated_line_without_a_kustomization_is_written_with_a_warning() {
+    let own = "production/web.yaml";
+    let document = WEB.replace("web:1.0", &format!("web:1.4{POLICY}"));
+    let mut repository = Repository::new(&[(own, &document)], &document);
+    repository.write(&model::RepoPath::new(OVERLAY).unwrap(), None);
+    repository.write(
+        &model::RepoPath::new("staging/kustomization.yaml").unwrap(),
+        None,
+    );
+    repository.fix("web:1.4", "web:1.3");
+    assert_eq!(repository.text(own), document.replace("1.4", "1.3"));
+    assert_eq!(repository.image_policies, ["flux-system/web"]);
+}
+
+#[test]
+fn a_null_for_a_charts_default_hides_no_neighbour() {
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata:\n  name: web\n  namespace: shop\nspec:\n  values:\n    a: 1\n";
+    let mut repository = overlay();
+    repository.put(BASE, release);
+    let (root, nothing) = (
+        model::FolderPath::new("production").unwrap(),
+        BTreeSet::new(),
+    );
+    let values = |repository: &Repository| {
+        let render = kustomize::build(repository.files.tree(), &root).unwrap();
+        render.objects[0].node.to_value()["spec"]["values"].take()
+    };
+
+    let render = kustomize::build(repository.files.tree(), &root).unwrap();
+    let mut wanted = render.objects[0].node.to_value();
+    wanted["spec"]["values"]["limits"] = json!({"cpu": null});
+    let desired = DesiredChange {
+        object: ObjectKey {
+            api_version: "helm.toolkit.fluxcd.io/v2".to_owned(),
+            kind: "HelmRelease".to_owned(),
+            namespace: Some("shop".to_owned()),
+            name: "web".to_owned(),
+        },
+        wanted,
+        names_namespace: None,
+        normalizer: Normalizer::default(),
+    };
+    let scope = Scope::new(&root, PatchMode::Author).owned(&nothing, &nothing);
+    let tree = repository.files.tree();
+    let changed = change_render(
+        tree,
+        (&root, &render),
+        scope,
+        &[desired],
+        &mut Cache::default(),
+    );
+    for (file, content) in changed.unwrap().contents() {
+        repository.write(&file, content.as_deref());
+    }
+
+    repository.push(BASE, "a: 1", "limits: {memory: 1Gi}");
+    assert_eq!(
+        values(&repository),
+        json!({"limits": {"cpu": null, "memory": "1Gi"}})
+    );
+}
