@@ -9,6 +9,7 @@ mod kustomize_base_changes;
 mod kustomize_folders;
 mod kustomize_releases;
 mod kustomize_undo;
+mod overrides;
 mod plain_folders;
 mod reuse;
 mod tags;

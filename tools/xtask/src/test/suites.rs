@@ -35,7 +35,7 @@ pub(super) const SLOW_END_TO_END: &[&str] = &[
     "hosts::shutdown::", "hosts::stores::", "hosts::timeouts::", "http_faults::", "informer::",
     "journal::an_unwritable", "journal::on_a_shared", "kubectl_edits_of_other", "leader_election::a_leader",
     "leader_election::a_partitioned", "leader_election::shutdown", "namespaces::a_running", "namespaces::deleting",
-    "namespaces::the_namespace", "nothing_ignored::changing_any_value", "overrides::operator::", "previews::clients::", "previews::omitted::",
+    "namespaces::the_namespace", "nothing_ignored::changing_any_value", "overrides::each_cluster", "previews::clients::", "previews::omitted::",
     "previews::refusals::applying", "recovery::", "replicas::certificates::", "replicas::replacement::", "restarts::a_narrowed",
     "restarts::documents", "restarts::git_follows", "saves::a_commit_request", "saves::every_outcome",
     "signing_and_templates::commits_wait", "signing_and_templates::message", "sources::deleting_a_watched",
@@ -301,10 +301,15 @@ pub(super) static ALL: &[Shard] = &[
         about: "more generated plain folders for each rule of the planner", steps: &[
         Tests("differential", "plain_folders::", PLANNER),
     ] },
-    Shard { name: "planner/kustomize", tier: Due, minutes: 13, crates: PLANNING,
-        about: "the same for kustomize folders, and for the end of an override", steps: &[
+    Shard { name: "planner/kustomize", tier: Due, minutes: 8, crates: PLANNING,
+        about: "the same for kustomize folders", steps: &[
         Tests("differential", "kustomize_folders::", PLANNER),
-        Tests("e2e", "overrides::property::", &[("OVERRIDES_CASES", Sizes(200, 1000)), ("OVERRIDES_SEED", Seed(1000))]),
+    ] },
+    Shard { name: "planner/overrides", tier: Due, minutes: 6, crates: PLANNING,
+        about: "more histories for the judge of overrides", steps: &[
+        Tests("differential", "overrides::", &[
+            ("OVERRIDES_CASES", Sizes(500, 2000)), ("OVERRIDES_REAL_CASES", Sizes(45, 180)), ("OVERRIDES_SEED", Seed(1000)),
+        ]),
     ] },
     Shard { name: "kustomize", tier: Due, minutes: 10, crates: PLANNING,
         about: "more generated folders against kustomize's library", steps: &[

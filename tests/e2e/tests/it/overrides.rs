@@ -2,15 +2,25 @@
 
 use anyhow::{Result, ensure};
 use e2e::env::{EnvOptions, OPERATOR_NAMESPACE, TestEnv};
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::{ControlPlane, Controllers};
 
-use super::draw::Workload;
 use crate::applications::company::{Company, Remote, TARGET};
 use crate::applications::recorded::{applied, crd, kustomization};
 
 const KUSTOMIZE: &str = "kustomize.toolkit.fluxcd.io";
 const SOURCE: &str = "source.toolkit.fluxcd.io";
+
+fn deployment() -> Value {
+    let containers = json!([{"name": "proxy", "image": "example.com/proxy:1.0"}, {"name": "app", "image": "example.com/web:v1.1.0"}]);
+    json!({
+        "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "default"},
+        "spec": {
+            "replicas": 1, "selector": {"matchLabels": {"app": "web"}},
+            "template": {"metadata": {"labels": {"app": "web"}}, "spec": {"containers": containers}},
+        },
+    })
+}
 
 fn cluster(remote: Option<Remote>) -> Result<Company> {
     let options = EnvOptions {
@@ -39,7 +49,7 @@ fn install(company: &mut Company, environment: &str) -> Result<()> {
         commit.trim(),
         inventory,
     );
-    let mut web = Workload::original().deployment();
+    let mut web = deployment();
     web["metadata"]["labels"] = json!({format!("{KUSTOMIZE}/name"): "web", format!("{KUSTOMIZE}/namespace"): "flux-system"});
 
     let crds = [
@@ -89,7 +99,7 @@ fn set_image(company: &Company, version: &str, folder: &str) -> Result<()> {
 #[test]
 fn each_cluster_cleans_only_what_a_commit_has_ended() -> Result<()> {
     let mut production = cluster(None)?;
-    let base = serde_yaml::to_string(&Workload::original().deployment())?;
+    let base = serde_yaml::to_string(&deployment())?;
     production
         .terminal
         .home
@@ -178,5 +188,33 @@ fn play(production: &mut Company, staging: &Company) -> Result<()> {
             && overlays.contains("v9.0.0"),
         "{overlays}"
     );
-    Ok(())
+    follow_reverts(production)
+}
+
+/// The last release has ended the fix `v1.2.0`, which had replaced `v1.1.0`.
+fn follow_reverts(production: &mut Company) -> Result<()> {
+    // A new process finds the cleanup in Git.
+    production.env.kill_operator();
+    production.run("git revert --no-edit HEAD~1; git push --quiet")?;
+    production.env.start_operator()?;
+    let describe = "kubectl describe deploy/web -n default";
+
+    // Before that release the fix was superseded already, and what ran then runs again.
+    wait_for_cleanups(production, 3)?;
+    let commit = production.run("git show --format=%B HEAD")?;
+    for part in [
+        "restore the override of web's app image",
+        "This reverts commit",
+        "+  newTag: v1.2.0",
+    ] {
+        ensure!(commit.contains(part), "{commit}");
+    }
+    production.wait_to_read(Some("ada"), describe, "OverrideRestored")?;
+
+    // Somebody who writes the old version by hand may be leaving the fix on purpose.
+    release(production, "v1.5.0")?;
+    wait_for_cleanups(production, 4)?;
+    release(production, "v1.1.0")?;
+    production.wait_to_read(Some("ada"), describe, "FixDropped")?;
+    wait_for_cleanups(production, 4)
 }
