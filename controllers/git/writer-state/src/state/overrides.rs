@@ -13,6 +13,8 @@ use crate::effect::{Effect, LiveReference, Notice, Occurrence};
 
 /// How many objects of one release are told.
 const MAX_OBJECTS: usize = 3;
+/// How many notices of one target wait for their objects.
+const MAX_UNTOLD: usize = 200;
 
 /// The overrides of one target.
 #[derive(Debug, Clone, Default)]
@@ -25,7 +27,12 @@ pub struct Overrides {
     announced: BTreeSet<String>,
     /// The failing appliers that have not.
     newly_failing: BTreeSet<ApplierOwner>,
+    /// What cleanups have done to objects that are not known yet, as just after a start. Oldest first.
+    untold: Vec<(Override, News)>,
 }
+
+/// The reason and the message of an Event.
+type News = (Notice, String);
 
 impl Overrides {
     pub(super) fn note_observation(&mut self, observation: &Observation) {
@@ -63,6 +70,7 @@ impl BranchState {
                 effects.extend(told);
             }
             target.overrides.announced = announced;
+            tell_known_objects(key, target, effects);
         }
     }
 
@@ -88,17 +96,17 @@ impl BranchState {
         }
     }
 
-    pub(super) fn announce_cleanup(&self, cleanup: CleanupOutcome, effects: &mut Vec<Effect>) {
+    pub(super) fn announce_cleanup(&mut self, cleanup: CleanupOutcome, effects: &mut Vec<Effect>) {
         if let Ok(commit) = &cleanup.result {
             for found in &cleanup.overrides {
                 let news = news_of_cleanup(found, cleanup.is_restoration, commit.short());
-                self.tell_editors(&cleanup.target, found, &news, effects);
+                self.tell_editors(&cleanup.target, found, news, effects);
             }
         }
         effects.push(Effect::Announce(Box::new(Occurrence::Cleanup(cleanup))));
     }
 
-    pub(super) fn announce_dropped_fix(&self, dropped: &DroppedFix, effects: &mut Vec<Effect>) {
+    pub(super) fn announce_dropped_fix(&mut self, dropped: &DroppedFix, effects: &mut Vec<Effect>) {
         let message = format!(
             "{} has its value from before a fix again, because commit {} has removed that fix; if it is still needed, make the edit again or revert that commit",
             dropped.report.subject(),
@@ -107,7 +115,7 @@ impl BranchState {
         self.tell_editors(
             &dropped.target,
             &dropped.report,
-            &(Notice::FixDropped, message),
+            (Notice::FixDropped, message),
             effects,
         );
     }
@@ -131,22 +139,35 @@ impl BranchState {
     }
 
     fn tell_editors(
-        &self,
+        &mut self,
         key: &TargetKey,
         found: &Override,
-        (reason, message): &(Notice, String),
+        news: News,
         effects: &mut Vec<Effect>,
     ) {
-        let objects = self
-            .targets
-            .get(key)
-            .into_iter()
-            .flat_map(|it| objects_of(it, found));
-        effects.extend(objects.map(|it| notice(key, it, *reason, message.clone())));
+        if let Some(target) = self.targets.get_mut(key) {
+            target.overrides.untold.push((found.clone(), news));
+            tell_known_objects(key, target, effects);
+        }
     }
 }
 
-fn news_of_cleanup(found: &Override, is_restoration: bool, commit: &str) -> (Notice, String) {
+fn tell_known_objects(key: &TargetKey, target: &mut TargetState, effects: &mut Vec<Effect>) {
+    let mut untold = std::mem::take(&mut target.overrides.untold);
+    untold.retain(|(found, (reason, message))| {
+        let objects = objects_of(target, found);
+        effects.extend(
+            objects
+                .iter()
+                .map(|it| notice(key, it, *reason, message.clone())),
+        );
+        objects.is_empty()
+    });
+    untold.drain(..untold.len().saturating_sub(MAX_UNTOLD));
+    target.overrides.untold = untold;
+}
+
+fn news_of_cleanup(found: &Override, is_restoration: bool, commit: &str) -> News {
     let (notice, what) = match (found.state, found.loss()) {
         _ if is_restoration => (
             Notice::OverrideRestored,
