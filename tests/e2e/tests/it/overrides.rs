@@ -200,8 +200,9 @@ fn follow_reverts(production: &mut Company) -> Result<()> {
     let describe = "kubectl describe deploy/web -n default";
 
     // Before that release the fix was superseded already, and what ran then runs again.
-    wait_for_cleanups(production, 3)?;
-    let commit = production.run("git show --format=%B HEAD")?;
+    let fixes = "git pull --quiet; grep v1.2.0 production/kustomization.yaml | wc -l";
+    production.wait_for(fixes, "1")?;
+    let commit = production.run("git log -1 --patch --format=%B -Sv1.2.0")?;
     for part in [
         "restore the override of web's app image",
         "This reverts commit",
@@ -213,8 +214,8 @@ fn follow_reverts(production: &mut Company) -> Result<()> {
 
     // Somebody who writes the old version by hand may be leaving the fix on purpose.
     release(production, "v1.5.0")?;
-    wait_for_cleanups(production, 4)?;
+    production.wait_for(fixes, "0")?;
     release(production, "v1.1.0")?;
     production.wait_to_read(Some("ada"), describe, "FixDropped")?;
-    wait_for_cleanups(production, 4)
+    production.wait_for(fixes, "0")
 }
