@@ -94,7 +94,7 @@ pub use graph::{
 pub use image_reference::ImageReference;
 pub use issue::{BuildError, Feature, Issue};
 pub use layout::{Layout, LayoutMode, RenderRoot, layout};
-pub use load::Reads;
+pub use load::{ChangedEntries, Reads};
 pub use merge::merge_keys;
 pub use names::stem_of;
 pub(crate) use names::{HASH_LENGTH, is_hash};

@@ -1,11 +1,11 @@
 //! Loads the files of one commit for one build, and records which paths were accessed.
 
 use std::cell::{Cell, OnceCell};
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use model::files::{Content, ReadError};
-use model::{ContentId, FileEntry, FileTree, Files, FolderPath, RepoPath};
+use model::{ContentId, FileChange, FileEntry, FileTree, Files, FolderPath, RepoPath};
 
 use super::cache::Cache;
 use super::issue::Issue;
@@ -35,7 +35,33 @@ pub(crate) enum Seen {
     Opaque,
 }
 
+/// The paths at which a build would find something else in one tree than in another.
+pub struct ChangedEntries(BTreeSet<RepoPath>);
+
+impl ChangedEntries {
+    pub fn between(before: &Files, after: &Files) -> Self {
+        let mut paths = BTreeSet::new();
+        for FileChange { path, .. } in after.changes_since(before) {
+            // A folder exists only while it has a file.
+            let folders = path.parent().ancestors();
+            let folders = folders.filter_map(|it| it.as_repo_path().cloned());
+            paths.extend(folders.take_while(|it| see(before, it) != see(after, it)));
+            paths.insert(path);
+        }
+        Self(paths)
+    }
+}
+
 impl Reads {
+    /// Whether it still holds after some changes of a tree for which it held. For many builds and a small commit, that is
+    /// much cheaper than [`hold_for`](Self::hold_for).
+    pub fn outlast(&self, changed: &ChangedEntries) -> bool {
+        match changed.0.len() < self.0.len() {
+            true => !changed.0.iter().any(|it| self.has(it)),
+            false => !self.paths().any(|it| changed.0.contains(it)),
+        }
+    }
+
     /// Whether this tree has the same entries at all recorded paths.
     pub fn hold_for(&self, files: &Files) -> bool {
         self.0.iter().all(|(path, seen)| see(files, path) == *seen)

@@ -149,6 +149,22 @@ pub struct FileTree<'a> {
     pub contents: &'a dyn Contents,
 }
 
+impl FileTree<'_> {
+    /// Returns a regular file in UTF-8. The lines of one in another encoding cannot be rewritten one by one.
+    ///
+    /// # Errors
+    /// Fails if its content cannot be read.
+    pub fn utf8_text(self, file: &RepoPath) -> Result<Option<String>, ReadError> {
+        let Some(FileEntry::Regular { content, .. }) = self.files.get(file) else {
+            return Ok(None);
+        };
+        Ok(match self.contents.read(content)? {
+            Content::Bytes(bytes) => String::from_utf8(bytes.to_vec()).ok(),
+            Content::TooLarge { .. } => None,
+        })
+    }
+}
+
 impl ContentId {
     /// Wraps a hash of 1 to 32 bytes; a longer one is truncated.
     pub fn new(hash: &[u8]) -> Self {

@@ -229,7 +229,9 @@ impl Handle {
     pub fn confirm(&self, sharing: Option<&Sharing>) {
         self.state.send_if_modified(|state| {
             let is_new = !state.is_confirmed || state.sharing.as_ref() != sharing;
-            (state.is_confirmed, state.sharing) = (true, sharing.cloned());
+            if is_new {
+                (state.is_confirmed, state.sharing) = (true, sharing.cloned());
+            }
             is_new
         });
     }

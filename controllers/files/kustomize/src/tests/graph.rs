@@ -52,6 +52,25 @@ fn only_what_a_build_reaches_is_read() {
         b"b".to_vec(),
     );
     assert!(!render.reads.hold_for(&files.files));
+
+    for (path, is_added) in [
+        ("base/parked.yaml", true),
+        ("apps/y/new.yaml", true),
+        ("base/kustomization.yml", true),
+        ("base/kustomization.yml/file", true),
+        ("base/d.yaml", true),
+        ("base/d.yaml", false),
+    ] {
+        let (before, mut after) = (repository(&LAYERS), repository(&LAYERS));
+        let path = RepoPath::new(path).unwrap();
+        match is_added {
+            true => after.put(&path, b"b".to_vec()),
+            false => after.files.remove(&path),
+        }
+        let changed = crate::ChangedEntries::between(&before.files, &after.files);
+        let holds = render.reads.hold_for(&after.files);
+        assert_eq!(render.reads.outlast(&changed), holds, "{path}");
+    }
 }
 
 #[test]

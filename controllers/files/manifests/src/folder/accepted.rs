@@ -205,6 +205,11 @@ impl<'a> AcceptedFolder<'a> {
         self.0.builds.all()
     }
 
+    /// Returns the tree that the builds are rendered from.
+    pub(crate) fn built_files(&self) -> &'a model::Files {
+        &self.0.builds.files
+    }
+
     /// Returns the dependency graph of the kustomizations.
     pub fn graph(&self) -> &'a Graph {
         self.0.builds.graph()

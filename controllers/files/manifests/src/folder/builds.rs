@@ -1,21 +1,24 @@
 //! The rendered kustomizations of a folder, cached until their inputs change.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use model::{FileTree, FolderPath, ObjectName, ReadError, Refusal, RepoPath, ResourceId};
+use model::{FileTree, Files, FolderPath, ObjectName, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::appliers::Appliers;
 use super::document::{Join, Joining};
 use super::inputs::RepositoryInputs;
 use super::role::Part;
 use kustomize::register::governing;
-use kustomize::{BuildError, Cache, Graph, Render, Rendered, Resource};
+use kustomize::{BuildError, Cache, ChangedEntries, Graph, Render, Rendered, Resource};
 use yaml::position::Position;
 
 /// The builds of a folder: one for each kustomization in it that no other one in it reads.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Builds {
+    /// The tree that they are rendered from.
+    pub(super) files: Files,
     cache: Cache,
     graph: Graph,
     pub(super) inputs: RepositoryInputs,
@@ -178,9 +181,11 @@ impl Builds {
         self.failures.clear();
         let mut before = std::mem::take(&mut self.builds);
         let mut changed = before.keys().ne(&roots);
+        let earlier = std::mem::replace(&mut self.files, tree.files.clone());
+        let entries = LazyCell::new(|| ChangedEntries::between(&earlier, tree.files));
         for root in roots {
             let kept = before.remove(&root);
-            if let Some(build) = kept.filter(|build| build.render.reads.hold_for(tree.files)) {
+            if let Some(build) = kept.filter(|build| build.render.reads.outlast(&entries)) {
                 self.builds.insert(root, build);
                 continue;
             }

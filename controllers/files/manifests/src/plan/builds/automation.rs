@@ -10,7 +10,7 @@ use kustomize::change::marker::MARKER;
 use kustomize::overlay::Overlay;
 use model::image::Image;
 use model::version::Version;
-use model::{Content, FileEntry, FolderPath, ReadError, Refusal, RepoPath, ResourceId};
+use model::{FolderPath, ReadError, Refusal, RepoPath, ResourceId};
 
 use super::built::Changes;
 use crate::plan::pass::Pass;
@@ -117,19 +117,8 @@ impl Pass<'_, '_> {
 
     /// Returns a file after some changes. One that is absent or not UTF-8 is empty.
     fn text_on(&self, changes: &Changes, file: &RepoPath) -> Result<String, ReadError> {
-        let bytes = match (changes.get(file), self.tree.files.get(file)) {
-            (Some(bytes), _) => bytes.clone(),
-            (None, Some(FileEntry::Regular { content, .. })) => {
-                match self.tree.contents.read(content)? {
-                    Content::Bytes(bytes) => Some(bytes.to_vec()),
-                    Content::TooLarge { .. } => None,
-                }
-            }
-            (None, _) => None,
-        };
-        Ok(bytes
-            .and_then(|it| String::from_utf8(it).ok())
-            .unwrap_or_default())
+        let text = Overlay::new(self.tree, changes).tree().utf8_text(file)?;
+        Ok(text.unwrap_or_default())
     }
 
     /// Lets an entry match all tags if the base's next release could be below its version. Only a cleanup ends it then.

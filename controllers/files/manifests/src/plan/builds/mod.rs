@@ -1,13 +1,14 @@
 //! Objects that kustomizations build.
 //!
-//! `built` plans their changes, `absent` those without a document, and `remote` those of remote inputs. `generations`
-//! matches hashed names, and `environments` handles objects of several builds. `access` and `scope` keep edits out of
-//! the files that other deployments read. `structure` updates kustomizations and rebuilds, with `compare` and
-//! `outside_builds`.
+//! `built` finds their changes, and `attempts` writes them. `absent` plans those without a document, and `remote` those
+//! of remote inputs. `generations` matches hashed names, and `environments` handles objects of several builds. `access`
+//! and `scope` keep edits out of the files that other deployments read. `structure` updates kustomizations and
+//! rebuilds, with `compare` and `outside_builds`.
 
 pub(super) mod absent;
 pub(super) mod access;
 pub(super) mod added_metadata;
+pub(super) mod attempts;
 pub(super) mod automation;
 pub(super) mod built;
 pub(super) mod compare;
