@@ -27,6 +27,7 @@ pub(super) fn details(draft: &Draft, outcome: &mut Outcome) -> Details {
     let differences = std::mem::take(&mut outcome.differences);
     // The commit message and the refused fields are derived from these later.
     outcome.differences.changes = differences.changes;
+    outcome.differences.override_notes = differences.override_notes;
     outcome.differences.remembered = differences.remembered;
     outcome.differences.secrets = differences.secrets;
     let mut details = Details {
