@@ -8,7 +8,7 @@ use crds::views::overrides::{Hidden, Owner, Spec, Status};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use model::overrides::{APPLIER_FAILS, Override};
-use model::{Namespace, TargetKey};
+use model::{ApplierOwner, Namespace, TargetKey};
 use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -54,7 +54,7 @@ impl GitOverrides {
             scope: Scope::Namespaced,
             verbs: &[Verb::Get, Verb::List, Verb::Watch],
             description: "GitOverride is an override that an edit has left in an overlay or in Helm values. It \
-                          disappears with its comment.",
+                          disappears with its comment, or a day later if its fix is dropped.",
             columns: COLUMNS,
             selectable_fields: &[
                 "spec.gitTarget",
@@ -156,6 +156,10 @@ fn body(target: &TargetKey, found: &Override, applier_fails: bool, is_copy: bool
                 namespace: found.namespace.clone(),
                 name: found.name.clone(),
             },
+            application: match &found.release {
+                Some(ApplierOwner::ArgoCd { instance }) => Some(instance.clone()),
+                _ => None,
+            },
             field: found.field.clone(),
         },
         status: Status {
@@ -166,6 +170,7 @@ fn body(target: &TargetKey, found: &Override, applier_fails: bool, is_copy: bool
             hidden: found.hidden.clone().map(|it| Hidden {
                 recorded: it.recorded,
                 current: it.current,
+                own: it.own,
             }),
             message: found.message(),
             remedy: match applier_fails && !found.is_in_the_way() {

@@ -5,10 +5,13 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{ApplierOwner, RepoPath, ResourceId};
+use crate::{ApplierOwner, Millis, RepoPath, ResourceId};
 
 /// The message for an editor about a failing applier. The applier's own message can name another tenant.
 pub const APPLIER_FAILS: &str = "its Kustomization or Application fails, so commits may not reach the cluster; ask an administrator to read its status";
+
+/// How long a dropped fix is listed: a day, like a lost edit.
+pub const DROPPED_TIME: Millis = 24 * 60 * 60 * 1000;
 
 /// What an override hides now, compared with what it hid when it was written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,6 +32,8 @@ pub enum OverrideState {
     Lapsed,
     /// The deployment cannot be rendered.
     Unknown,
+    /// A cleanup has removed it, and nothing has replaced its fix.
+    Dropped,
 }
 
 impl OverrideState {
@@ -42,6 +47,7 @@ impl OverrideState {
             Self::Moved => "Moved",
             Self::Lapsed => "Lapsed",
             Self::Unknown => "Unknown",
+            Self::Dropped => "Dropped",
         }
     }
 }
@@ -81,6 +87,9 @@ pub struct Hidden {
     pub recorded: String,
     /// As JSON.
     pub current: String,
+    /// The override's own value, as JSON.
+    #[serde(default)]
+    pub own: String,
 }
 
 /// An override of one object's field, or of one release's value. Its messages name no value.
@@ -100,7 +109,9 @@ pub struct Override {
     /// Whether the release that supersedes it has a lower version.
     #[serde(default)]
     pub hides_lower_version: bool,
-    /// Only if that has changed since.
+    /// Whether it puts its variable behind another that refers to it.
+    #[serde(default)]
+    pub breaks_reference: bool,
     #[serde(default)]
     pub hidden: Option<Hidden>,
     /// Such as `spec.template.spec.containers[app].image`.
@@ -126,6 +137,7 @@ impl Override {
     pub fn is_in_the_way(&self) -> bool {
         self.stops_applier
             || self.keeps_item
+            || self.breaks_reference
             || matches!(self.state, OverrideState::Stale | OverrideState::Superseded)
     }
 
@@ -140,12 +152,23 @@ impl Override {
         }
     }
 
+    /// Returns its report for the time after its fix is lost.
+    pub fn dropped(&self) -> Self {
+        Self {
+            state: OverrideState::Dropped,
+            lines: Vec::new(),
+            stops_applier: false,
+            keeps_item: false,
+            breaks_reference: false,
+            hidden: None,
+            ..self.clone()
+        }
+    }
+
     /// Whether one of some appliers deploys it.
     pub fn is_deployed_by(&self, appliers: &BTreeSet<ApplierOwner>) -> bool {
-        self.applier
-            .iter()
-            .chain(&self.release)
-            .any(|it| appliers.contains(it))
+        let mut own = self.applier.iter().chain(&self.release);
+        self.state != OverrideState::Dropped && own.any(|it| appliers.contains(it))
     }
 
     /// Returns the field and its owner, such as `spec.replicas of Deployment shop/web`.
@@ -176,6 +199,9 @@ impl Override {
             _ if self.keeps_item => {
                 "is removed or renamed in Git, but the override from an earlier edit still deploys it"
             }
+            _ if self.breaks_reference => {
+                "has an override from an earlier edit that puts it last, so a later $(NAME) of it in Git does not resolve"
+            }
             OverrideState::Needed => "has an override from an earlier edit",
             OverrideState::Redundant => {
                 "has the same value without the override from an earlier edit"
@@ -192,6 +218,9 @@ impl Override {
             OverrideState::Unknown => {
                 "has an override from an earlier edit, and what that hides cannot be rendered"
             }
+            OverrideState::Dropped => {
+                "no longer has the fix from an earlier edit, because a cleanup has removed its override"
+            }
         };
         format!("{} {what}", self.subject())
     }
@@ -202,7 +231,11 @@ impl Override {
         match self.state {
             OverrideState::Moved => format!("correct the indices in {lines}, or remove that"),
             _ if self.stops_applier => format!("remove {lines}"),
+            _ if self.breaks_reference => {
+                format!("remove {lines}, and make the edit again if it is still needed")
+            }
             OverrideState::Needed => format!("to end it, undo the edit or remove {lines}"),
+            OverrideState::Dropped => "if the fix is still needed, make the edit again".to_owned(),
             OverrideState::Unknown => {
                 format!("check whether it is still needed, or else remove {lines}")
             }

@@ -13,6 +13,9 @@ pub struct Spec {
     pub git_target_namespace: Option<String>,
     /// The object, or the Helm release.
     pub object: Owner,
+    /// The Argo CD Application of a Helm release, as the tracking id of its objects names it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub application: Option<String>,
     /// The path of the field, or of the Helm value.
     pub field: String,
 }
@@ -32,7 +35,8 @@ pub struct Owner {
 #[serde(rename_all = "camelCase")]
 pub struct Status {
     /// Needed, Redundant (Git has the same value without it), Superseded (it hides a release), Stale (it hides another
-    /// change), Orphaned (its object or list item is gone), Moved (its list item has another index), Lapsed (it names an earlier tag) or Unknown.
+    /// change), Orphaned (its object or list item is gone), Moved (its list item has another index), Lapsed (it names an
+    /// earlier tag), Dropped (a cleanup has removed it, and nothing has replaced its fix) or Unknown.
     pub state: String,
     /// True if it keeps a later commit from being deployed, or if its applier fails.
     pub blocking: bool,
@@ -40,7 +44,7 @@ pub struct Status {
     pub file: String,
     /// The line of its comment.
     pub line: u32,
-    /// What a Stale or Superseded override hides, if that is a version, a replica count or a resource quantity.
+    /// What a Needed, Stale or Superseded override hides, if that is a version, a replica count or a resource quantity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hidden: Option<Hidden>,
     /// What has become of it.
@@ -51,8 +55,11 @@ pub struct Status {
 
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct Hidden {
-    /// The value that it hid when it was written, as its comment spells it.
+    /// The value that it hid when it was written, as its comment spells it. Empty if it hid several.
     pub recorded: String,
     /// The value that Git has without it, as JSON.
     pub current: String,
+    /// Its own value, as JSON. Empty if it removes the field.
+    #[serde(default)]
+    pub own: String,
 }

@@ -38,7 +38,8 @@ const CODES: &str = "Exit codes:
   1  failed, or there is no GitTarget and no edit
   2  invalid input or kubeconfig
   3  a target is not Ready, such a change is not written, an override keeps a commit from your objects,
-     a listed edit of yours is lost or rolled back, or the operator does not answer";
+     a cleanup has dropped a fix there, a listed edit of yours is lost or rolled back,
+     or the operator does not answer";
 
 /// Arguments of `status`.
 #[derive(Debug, Clone, Args)]

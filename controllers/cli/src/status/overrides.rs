@@ -1,6 +1,7 @@
 //! The overrides that edits have left in Git, from their views.
 
 use crds::views::{GitOverride, ObjectRef, View};
+use model::overrides::OverrideState;
 use schemars::JsonSchema;
 use serde::Serialize;
 
@@ -25,6 +26,11 @@ pub(super) struct Override {
 }
 
 impl Override {
+    /// Whether what runs is not what an editor would expect.
+    pub(super) fn is_failure(&self) -> bool {
+        self.blocking || self.state == OverrideState::Dropped.as_str()
+    }
+
     /// A lapsed one goes by itself.
     pub(super) fn needs_attention(&self) -> bool {
         self.blocking || !["Needed", "Lapsed"].contains(&self.state.as_str())

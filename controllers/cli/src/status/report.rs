@@ -17,6 +17,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::edits::Edit;
+use super::overrides::Override;
 use crate::coverage::{Entry, Extent};
 use crate::result::Whereabouts as _;
 
@@ -45,7 +46,7 @@ pub(crate) struct StatusReport {
     /// The edits of one object, of a namespace without a GitTarget, or of suspended targets. Oldest first.
     pub(super) edits: Vec<Edit>,
     /// The overrides that edits have left in Git.
-    pub(super) overrides: Vec<super::overrides::Override>,
+    pub(super) overrides: Vec<Override>,
 }
 
 #[derive(Serialize, JsonSchema)]
@@ -300,7 +301,7 @@ impl StatusReport {
             .iter()
             .all(|target| target.ready && target.in_sync != Some(false))
             && !self.edits.iter().any(Edit::needs_attention)
-            && !(self.targets.is_empty() && self.overrides.iter().any(|it| it.blocking))
+            && !(self.targets.is_empty() && self.overrides.iter().any(Override::is_failure))
     }
 }
 

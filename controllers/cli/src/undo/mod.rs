@@ -24,7 +24,7 @@ use self::change::Step;
 use self::fix::Choice;
 pub(crate) use self::gap::Gap;
 use self::obstacle::{Names, Obstacle};
-use self::overrides::Outdated;
+use self::overrides::Overrides;
 use crate::cluster::{Cluster, KubeconfigFlags, Rejection, collection};
 use crate::pause::{one_object, served_type};
 use crate::{Exit, Problem, complain, print, prompt, views};
@@ -316,7 +316,7 @@ impl Object<'_> {
                 return Ok(stop(&reason));
             }
             let notes =
-                match Outdated::of(overrides.clone(), &live).follow_git(&mut wanted, &mut steps) {
+                match Overrides::of(overrides.clone(), &live).follow_git(&mut wanted, &mut steps) {
                     Ok(notes) => notes,
                     Err(reason) => return Ok(stop(&reason)),
                 };

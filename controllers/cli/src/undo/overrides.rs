@@ -10,20 +10,17 @@ use serde_json::Value;
 
 use super::change::Step;
 
-/// The overrides that hide a later commit, and may be those of one object.
-pub(super) struct Outdated(Vec<GitOverride>);
+/// The overrides of one object, and of its Helm release.
+pub(super) struct Overrides(Vec<GitOverride>);
 
-impl Outdated {
+impl Overrides {
     pub(super) fn of(mut all: Vec<GitOverride>, live: &Value) -> Self {
-        let metadata = &live["metadata"];
-        all.retain(|it| {
-            let owner = &it.spec.object;
-            let is_its_own = live["kind"] == owner.kind && metadata["name"] == owner.name;
-            let release = metadata["annotations"].get("meta.helm.sh/release-name");
-            // Argo CD names no release on its objects.
-            let is_of_its_release = is_release(it) && release.is_none_or(|it| *it == owner.name);
-            ["Stale", "Superseded"].contains(&it.status.state.as_str())
-                && (is_its_own || is_of_its_release)
+        all.retain(|it| match is_release(it) {
+            true => is_of_release(live, it),
+            false => {
+                let owner = &it.spec.object;
+                live["kind"] == owner.kind && live["metadata"]["name"] == owner.name
+            }
         });
         Self(all)
     }
@@ -37,16 +34,18 @@ impl Outdated {
         let mut notes = Vec::new();
         for step in steps {
             let field = step.field.to_string();
-            let Some(found) = self.0.iter().find(|it| is_about(it, step)) else {
+            let about = Vec::from_iter(self.0.iter().filter(|it| may_be_about(it, step)));
+            let Some(found) = about.iter().find(|it| hides_later_commit(it)) else {
+                let remaining = about.iter().find(|it| outlasts(it, step));
+                notes.extend(remaining.map(|it| {
+                    format!(
+                        "The old value of {field} stays as an override in {}, because Git has another one below it.",
+                        it.status.file
+                    )
+                }));
                 continue;
             };
-            let Some(value) = value_in_git(found, step) else {
-                return Err(format!(
-                    "Git has changed {field} since the fix, so its old value would become a new override; \
-                     to follow Git, {}",
-                    found.status.remedy
-                ));
-            };
+            let value = value_in_git(found, step).ok_or_else(|| why_it_stops(found, &field))?;
             notes.push(format!(
                 "Git has changed {field} since the fix. Without the override, it gets that value instead of the old one."
             ));
@@ -57,16 +56,64 @@ impl Outdated {
     }
 }
 
+fn why_it_stops(found: &GitOverride, field: &str) -> String {
+    let remedy = &found.status.remedy;
+    match is_release(found) {
+        true => format!(
+            "Git has changed the Helm value {} below a fix; if that sets {field}, its old value would become a new \
+             override; to follow Git, {remedy}; otherwise use kubectl edit",
+            found.spec.field
+        ),
+        false => format!(
+            "Git has changed {field} since the fix, so its old value would become a new override; to follow Git, {remedy}"
+        ),
+    }
+}
+
 fn is_release(found: &GitOverride) -> bool {
     found.spec.object.kind == Override::RELEASE
 }
 
-fn is_about(found: &GitOverride, step: &Step) -> bool {
-    if is_release(found) {
-        return value_in_git(found, step).is_some();
+fn is_of_release(live: &Value, found: &GitOverride) -> bool {
+    let mark = |map: &str, key: &str| live["metadata"][map][key].as_str();
+    let Some(application) = &found.spec.application else {
+        return mark("annotations", "meta.helm.sh/release-name") == Some(&found.spec.object.name);
+    };
+    let tracked = mark("annotations", "argocd.argoproj.io/tracking-id")
+        .and_then(|it| it.split(':').next())
+        .or(mark("labels", "argocd.argoproj.io/instance"))
+        .or(mark("labels", "app.kubernetes.io/instance"));
+    tracked == Some(application)
+}
+
+fn hides_later_commit(found: &GitOverride) -> bool {
+    ["Stale", "Superseded"].contains(&found.status.state.as_str())
+}
+
+/// Whether an override stays after a step. The old value was a fix too, or an edit of another object has changed Git's.
+fn outlasts(found: &GitOverride, step: &Step) -> bool {
+    !is_release(found) && value_in_git(found, step).is_some_and(|it| step.to != Some(it))
+}
+
+/// Only a render would show which field a Helm value sets. One whose values are shown is known by them, and any other
+/// may set any other field.
+fn may_be_about(found: &GitOverride, step: &Step) -> bool {
+    let field = names(&step.field.to_string());
+    match (is_release(found), &found.status.hidden) {
+        (true, Some(_)) => value_in_git(found, step).is_some(),
+        (true, None) => !has_shown_values(&field),
+        (false, _) => {
+            let own = names(&found.spec.field);
+            own.iter().zip(&field).all(|(one, other)| one == other)
+        }
     }
-    let [one, other] = [&found.spec.field, &step.field.to_string()].map(|it| names(it));
-    one.iter().zip(&other).all(|(one, other)| one == other)
+}
+
+fn has_shown_values(field: &[String]) -> bool {
+    matches!(
+        Vec::from_iter(field.iter().map(String::as_str))[..],
+        [.., "image" | "replicas"] | [.., "limits" | "requests", _]
+    )
 }
 
 /// Returns the keys and the names of items in a path, however it is spelled.
@@ -76,7 +123,7 @@ fn names(field: &str) -> Vec<String> {
     names.map(|it| it.replace('"', "")).collect()
 }
 
-/// A Helm value is known by its recorded text, which is all of the old value or its tag.
+/// A Helm value sets a step's field if it has both of the step's values, whole or as the tags of one image.
 fn value_in_git(found: &GitOverride, step: &Step) -> Option<Value> {
     let hidden = found.status.hidden.as_ref()?;
     let current: Value = serde_json::from_str(&hidden.current).ok()?;
@@ -91,10 +138,15 @@ fn value_in_git(found: &GitOverride, step: &Step) -> Option<Value> {
             .map_or_else(|| value.to_string(), str::to_owned)
     };
     let (old, key) = (text(step.to.as_ref()?), field.last()?);
+    let start = old.strip_suffix(&hidden.recorded)?;
+    let fix = text(&serde_json::from_str(&hidden.own).ok()?);
+    if text(step.from.as_ref()?) != format!("{start}{fix}") {
+        return None;
+    }
     let has_same_key = names(&found.spec.field)
         .last()?
         .starts_with(key.trim_end_matches('s'));
-    match old.strip_suffix(&hidden.recorded)? {
+    match start {
         "" if has_same_key => Some(current),
         image if image.ends_with(':') && key == "image" => {
             Some(format!("{image}{}", text(&current)).into())
@@ -110,49 +162,73 @@ mod tests {
     use super::*;
 
     const IMAGE: &str = r#".containers[name="app"].image"#;
+    const COMMAND: &str = r#".containers[name="app"].command"#;
 
-    /// Returns the image after the undo of a fix of `web:1.4`.
-    fn undone(kind: &str, field: &str, state: &str, hidden: &Value) -> Result<Value, String> {
-        let found = json!({
-            "metadata": {"name": "one"},
-            "spec": {"gitTarget": "prod", "object": {"kind": kind, "name": "web"}, "field": field},
-            "status": {"state": state, "blocking": true, "file": "a.yaml", "line": 1, "hidden": hidden, "message": "", "remedy": "remove a.yaml"},
-        });
-        let mut object = json!({"kind": "Pod", "metadata": {"name": "web"}, "containers": [{"name": "app", "image": "web:1.4"}]});
-        let step = Step {
-            field: IMAGE.parse().unwrap(),
+    fn hiding(recorded: &str, current: &str, own: &str) -> Value {
+        json!({"recorded": recorded, "current": json!(current).to_string(), "own": json!(own).to_string()})
+    }
+
+    /// `owner` is KIND/NAME, and then the Application of a release.
+    fn found(owner: &str, field: &str, state: &str, hidden: &Value) -> GitOverride {
+        let owner = Vec::from_iter(owner.split('/'));
+        let spec = json!({"gitTarget": "prod", "object": {"kind": owner[0], "name": owner[1]}, "application": owner.get(2), "field": field});
+        let status = json!({"state": state, "blocking": true, "file": "a.yaml", "line": 1, "hidden": hidden, "message": "", "remedy": "remove a.yaml"});
+        serde_json::from_value(json!({"metadata": {"name": "one"}, "spec": spec, "status": status}))
+            .unwrap()
+    }
+
+    /// Undoes a fix from `web:1.4` to `web:2.0`. Returns the value of its field, and the notes.
+    fn undone(found: GitOverride, field: &str) -> Result<(Value, String), String> {
+        let marks = json!({"meta.helm.sh/release-name": "shop", "argocd.argoproj.io/tracking-id": "store:/Pod:shop/web"});
+        let mut object = json!({"kind": "Pod", "metadata": {"name": "web", "annotations": marks}, "containers": [{"name": "app"}]});
+        let mut steps = [Step {
+            field: field.parse().unwrap(),
             from: Some("web:2.0".into()),
             to: Some("web:1.4".into()),
-        };
-        let outdated = Outdated::of(vec![serde_json::from_value(found).unwrap()], &object);
-        outdated.follow_git(&mut object, &mut [step])?;
-        Ok(object["containers"][0]["image"].take())
+        }];
+        put(&mut object, &steps[0].field, "web:1.4".into());
+        let notes = Overrides::of(vec![found], &object).follow_git(&mut object, &mut steps)?;
+        Ok((steps[0].field.get(&object).unwrap().clone(), notes.concat()))
     }
 
     #[test]
-    fn undo_follows_a_base_that_has_moved_on_or_stops() {
-        let image = json!({"recorded": "web:1.4", "current": "\"web:1.6\""});
-        let tag = json!({"recorded": "1.4", "current": "\"1.6\""});
-        for (kind, field, state, hidden, expected) in [
-            ("Pod", "containers[app].image", "Stale", &image, "web:1.6"),
-            (
-                "Pod",
-                "containers[app].image",
-                "Needed",
-                &Value::Null,
-                "web:1.4",
-            ),
-            ("Pod", "containers[proxy].image", "Stale", &image, "web:1.4"),
-            ("Job", "containers[app].image", "Stale", &image, "web:1.4"),
-            ("release", "image.tag", "Stale", &tag, "web:1.6"),
+    #[rustfmt::skip]
+    fn undo_follows_a_base_that_has_moved_on_below_its_own_fix() {
+        let (image, tag) = (hiding("web:1.4", "web:1.6", "web:2.0"), hiding("1.4", "1.6", "2.0"));
+        for (owner, field, hidden, expected) in [
+            ("Pod/web", "containers[app].image", &image, "web:1.6"),
+            ("Pod/web", "containers[proxy].image", &image, "web:1.4"),
+            ("Job/web", "containers[app].image", &image, "web:1.4"),
+            ("release/shop", "image.tag", &tag, "web:1.6"),
+            ("release/any/store", "image.tag", &tag, "web:1.6"),
+            ("release/cache", "image.tag", &tag, "web:1.4"),
+            ("release/shop/blog", "image.tag", &tag, "web:1.4"),
+            ("release/shop", "worker.tag", &hiding("1.4", "1.6", "1.5"), "web:1.4"),
+            ("release/shop", "logLevel", &Value::Null, "web:1.4"),
         ] {
-            assert_eq!(
-                undone(kind, field, state, hidden),
-                Ok(expected.into()),
-                "{kind} {field}"
-            );
+            let (value, _) = undone(found(owner, field, "Stale", hidden), IMAGE).unwrap();
+            assert_eq!(value, expected, "{owner} {field}");
         }
-        let stopped = undone("Pod", "containers[app].image", "Stale", &Value::Null);
-        assert!(stopped.unwrap_err().ends_with("remove a.yaml"));
+    }
+
+    #[test]
+    fn undo_stops_if_the_value_in_git_is_not_shown() {
+        for (owner, field) in [
+            ("Pod/web", "containers[app].command"),
+            ("release/shop", "command"),
+        ] {
+            let stopped = undone(found(owner, field, "Stale", &Value::Null), COMMAND);
+            assert!(stopped.unwrap_err().contains("remove a.yaml"), "{owner}");
+        }
+    }
+
+    #[test]
+    fn undo_says_that_an_override_stays() {
+        for (below, stays) in [("web:1.4", false), ("web:1.3", true)] {
+            let hidden = hiding(below, below, "web:2.0");
+            let needed = found("Pod/web", "containers[app].image", "Needed", &hidden);
+            let (value, notes) = undone(needed, IMAGE).unwrap();
+            assert_eq!((value, notes.contains("stays")), (json!("web:1.4"), stays));
+        }
     }
 }

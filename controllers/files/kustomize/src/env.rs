@@ -16,6 +16,16 @@ pub(crate) fn refers_to(variable: &Value, other: &Value) -> bool {
     references(variable).any(|name| other["name"] == name)
 }
 
+/// Whether a variable comes after one that refers to it, whose `$(NAME)` therefore stays as it is.
+pub fn follows_its_use(variables: &[Value], name: &str) -> bool {
+    let at = variables.iter().position(|it| it["name"] == name);
+    at.is_some_and(|at| {
+        variables[..at]
+            .iter()
+            .any(|it| refers_to(it, &variables[at]))
+    })
+}
+
 /// Returns the position of each variable; `None` if a name is missing or repeated.
 fn positions(variables: &[Value]) -> Option<HashMap<&str, usize>> {
     let named = variables.iter().enumerate();

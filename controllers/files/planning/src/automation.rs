@@ -5,8 +5,6 @@ use manifests::{DecidedActions, FileContent, Intent, Outcome};
 use model::{Edit, FileTree, ReadError};
 use serde_json::Value;
 
-use crate::overrides::text_of;
-
 /// Names the ImagePolicy of each such edit.
 pub(crate) fn warn(
     tree: FileTree<'_>,
@@ -17,7 +15,7 @@ pub(crate) fn warn(
         let FileContent::Plain(bytes) = &file.content else {
             continue;
         };
-        let (before, after) = (text_of(tree, &file.path)?, String::from_utf8_lossy(bytes));
+        let (before, after) = (tree.utf8_text(&file.path)?, String::from_utf8_lossy(bytes));
         for line in ChangedLine::all(before.as_deref().unwrap_or_default(), &after) {
             let Some((value, policy)) = line.value().zip(line.policy()) else {
                 continue;

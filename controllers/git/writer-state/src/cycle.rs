@@ -144,9 +144,9 @@ pub struct CycleOutcome {
     /// The cleanups that the host has answered.
     #[serde(default)]
     pub cleanups: Vec<CleanupOutcome>,
-    /// The fixes that a cleanup has removed, and whose old values have returned.
+    /// All dropped fixes of each target whose tip has been examined.
     #[serde(default)]
-    pub dropped_fixes: Vec<DroppedFix>,
+    pub dropped_fixes: Vec<(TargetKey, Vec<DroppedFix>)>,
     /// Whether a cleanup is due, or has been pushed and is not fetched yet.
     #[serde(default)]
     pub wants_next_cycle: bool,
@@ -154,10 +154,9 @@ pub struct CycleOutcome {
     pub cycle_error: Option<CycleError>,
 }
 
-/// An override that would apply again, and is not restored.
+/// An override that a cleanup has removed, and whose fix nothing replaces.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DroppedFix {
-    pub target: TargetKey,
     pub report: model::overrides::Override,
     /// The commit that has removed it.
     pub cleanup: CommitId,

@@ -135,7 +135,7 @@ fn target_view(state: &BranchState, key: &TargetKey, target: &TargetState) -> Ta
         folder,
         layout: target.layout.clone(),
         broken: std::sync::Arc::clone(&target.broken),
-        overrides: std::sync::Arc::clone(&target.overrides.all),
+        overrides: target.overrides.listed(),
         failing_appliers: std::sync::Arc::clone(&target.overrides.failing),
         stale_recipients: target.stale_recipients.clone(),
         unwritten: target.record.view(),

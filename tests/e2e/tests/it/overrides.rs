@@ -12,7 +12,7 @@ const KUSTOMIZE: &str = "kustomize.toolkit.fluxcd.io";
 const SOURCE: &str = "source.toolkit.fluxcd.io";
 
 fn deployment() -> Value {
-    let containers = json!([{"name": "proxy", "image": "example.com/proxy:1.0"}, {"name": "app", "image": "example.com/web:v1.1.0"}]);
+    let containers = json!([{"name": "proxy", "image": "example.com/proxy:1.0", "args": ["--a", "--b"]}, {"name": "app", "image": "example.com/web:v1.1.0"}]);
     json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web", "namespace": "default"},
         "spec": {
@@ -217,5 +217,26 @@ fn follow_reverts(production: &mut Company) -> Result<()> {
     production.wait_for(fixes, "0")?;
     release(production, "v1.1.0")?;
     production.wait_to_read(Some("ada"), describe, "FixDropped")?;
-    production.wait_for(fixes, "0")
+    production.wait_for(fixes, "0")?;
+
+    // The status follows from Git, so a new process has it too, until a release replaces the old version.
+    production.restart()?;
+    let status = "kubectl reverser status -n default";
+    let told = production.wait_to_read(Some("ada"), status, "no longer has the fix")?;
+    ensure!(told.contains("exit 3"), "{told}");
+    release(production, "v1.6.0")?;
+    let dropped =
+        "kubectl get gitoverrides -n default -o name --field-selector status.state=Dropped";
+    production.wait_for(dropped, "")?;
+    a_commit_says_that_it_copies_a_list(production)
+}
+
+fn a_commit_says_that_it_copies_a_list(production: &Company) -> Result<()> {
+    production.wait_for_reviews()?;
+    let patch = json!([{"op": "replace", "path": "/spec/template/spec/containers/0/args/1", "value": "--copied"}]);
+    let command = format!("patch deploy/web -n default --type=json -p '{patch}'");
+    production.edit(&command, "copied", "production/")?;
+    let message = production.run("git pull --quiet; git log -1 --format=%B")?;
+    ensure!(message.contains("All of args is copied"), "{message}");
+    Ok(())
 }

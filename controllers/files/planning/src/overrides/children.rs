@@ -37,9 +37,7 @@ impl<'h> Children<'h> {
             .iter()
             .flat_map(|file| trees.iter().map(move |it| (file, it)))
         {
-            marked.extend(marked_appliers(
-                &super::text_of(*tree, file)?.unwrap_or_default(),
-            ));
+            marked.extend(marked_appliers(&tree.utf8_text(file)?.unwrap_or_default()));
         }
 
         let mut children = Self {

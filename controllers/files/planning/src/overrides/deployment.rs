@@ -240,8 +240,9 @@ impl<'h> Deployment<'h> {
     ) -> Result<(), ReadError> {
         let mut may_have_any = false;
         for file in files {
-            may_have_any |=
-                super::text_of(tree, file)?.is_some_and(|it| it.contains("postRenderers"));
+            may_have_any |= tree
+                .utf8_text(file)?
+                .is_some_and(|it| it.contains("postRenderers"));
         }
         let view = may_have_any.then(|| self.view(tree, &mut Cache::default()));
         let Some(view) = view.transpose()?.flatten() else {
@@ -421,6 +422,22 @@ impl<'h> Deployment<'h> {
         })
     }
 
+    /// Whether the variable that an effect is about comes after one that refers to it.
+    pub(super) fn has_variable_after_its_use(&self, view: &View, effect: &Effect) -> bool {
+        let check = || {
+            let (Subject::Object(member), (list, name)) = (effect.subject, effect.variable()?)
+            else {
+                return None;
+            };
+            let mut objects = view.objects();
+            let (_, object) =
+                objects.find(|(render, it)| origin(*render, it) == self.members[member].origin)?;
+            let variables = node_at(&object.node, list)?.to_value();
+            Some(kustomize::env::follows_its_use(variables.as_array()?, name))
+        };
+        check().unwrap_or(false)
+    }
+
     /// Returns the containers that no document has.
     pub(super) fn containers_of_patches(&self, view: &View) -> Vec<Effect> {
         self.containers(view, &|it, _| matches!(it.supplier, Supplier::Patch(_)))
@@ -505,14 +522,17 @@ fn with_digests_in_tags(mut values: Value) -> Value {
 
 /// Whether a value is not known, or owes something to a Secret.
 fn is_opaque(object: &Node, path: &[Segment]) -> bool {
-    let node = path.iter().try_fold(object, |node, segment| match segment {
+    node_at(object, path).is_some_and(|node| node.any(&Node::is_opaque))
+}
+
+fn node_at<'n>(object: &'n Node, path: &[Segment]) -> Option<&'n Node> {
+    path.iter().try_fold(object, |node, segment| match segment {
         Segment::Key(key) => node.get(key),
         Segment::Item(name) => node.items()?.iter().find(|item| {
             let mut fields = item.fields().into_iter().flatten();
             fields.any(|(_, it)| yaml::same(&it.to_value(), &name.as_str().into()))
         }),
-    });
-    node.is_some_and(|node| node.any(&Node::is_opaque))
+    })
 }
 
 /// Judges a container, given those before it.

@@ -82,6 +82,12 @@ impl Effect {
         setting(&self.path)
     }
 
+    /// Returns the path of its `env` and the name of its variable, if it is about one.
+    pub(super) fn variable(&self) -> Option<(&[Segment], &str)> {
+        let at = self.path.iter().rposition(|it| it.name() == "env")?;
+        Some((&self.path[..=at], self.path.get(at + 1)?.name()))
+    }
+
     /// Returns it as it is if the value below the override is the same.
     pub(super) fn hiding_itself(self) -> Self {
         Self {

@@ -44,7 +44,7 @@ impl Marks {
     ) -> Result<Self, ReadError> {
         let mut files = Vec::new();
         for path in paths {
-            if let Some(text) = super::text_of(tree, path)? {
+            if let Some(text) = tree.utf8_text(path)? {
                 files.push((path.clone(), Outline::new(&text)));
             }
         }

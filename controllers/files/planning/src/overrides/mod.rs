@@ -40,7 +40,7 @@ mod trial;
 use std::collections::BTreeSet;
 
 use kustomize::{self, Cache};
-use model::{Content, FileEntry, FileTree, ReadError, RepoPath};
+use model::{FileTree, ReadError, RepoPath};
 
 pub(crate) use annotate::annotate;
 pub use cleanup::{Cause, Cleanup, clean_up};
@@ -50,17 +50,6 @@ pub use removal::Contents;
 pub use restore::{CleanupDiff, Restoration};
 pub use site::Site;
 pub use survey::{Found, Survey};
-
-/// Returns a file in UTF-8. The lines of one in another encoding are not ours to rewrite.
-pub(crate) fn text_of(tree: FileTree<'_>, file: &RepoPath) -> Result<Option<String>, ReadError> {
-    let Some(FileEntry::Regular { content, .. }) = tree.files.get(file) else {
-        return Ok(None);
-    };
-    Ok(match tree.contents.read(content)? {
-        Content::Bytes(bytes) => String::from_utf8(bytes.to_vec()).ok(),
-        Content::TooLarge { .. } => None,
-    })
-}
 
 /// Reads some files of a deployment, with the kustomization and patches that their overrides may depend on.
 fn read_marks(

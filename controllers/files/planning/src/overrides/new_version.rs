@@ -25,7 +25,7 @@ pub(super) struct NewVersion {
 pub(super) enum Origin {
     /// Somebody, into a file that only this environment reads.
     OwnFile,
-    /// Flux's image automation, into a file that several environments read.
+    /// Flux's image automation, into any file.
     Automation,
     FileOfSeveral,
 }

@@ -58,7 +58,8 @@ pub(super) fn reports(
         stops_applier: verdict.stops_applier,
         keeps_item: verdict.keeps_item,
         hides_lower_version: verdict.hides_lower_version,
-        hidden: hidden(marks, verdict),
+        breaks_reference: verdict.breaks_reference,
+        hidden: None,
         field,
         setting,
         kind: kind.to_owned(),
@@ -81,29 +82,33 @@ pub(super) fn reports(
         .effects
         .chunk_by(|one, next| one.subject == next.subject);
     groups
-        .map(|effects| of_effect(deployment, &effects[0], written.clone()))
+        .map(|effects| Override {
+            hidden: hidden(marks, verdict, &effects[0]),
+            ..of_effect(deployment, &effects[0], written.clone())
+        })
         .collect()
 }
 
-/// Returns the later value that an override hides, if it is of a sort that is never secret.
-fn hidden(marks: &Marks, verdict: &Verdict) -> Option<Hidden> {
-    let effect = verdict.effects.first()?;
-    let value = effect
-        .hidden
-        .as_ref()
-        .filter(|it| it.is_string() || it.is_number())?;
+/// Returns the value that an override hides, if it is of a sort that is never secret.
+fn hidden(marks: &Marks, verdict: &Verdict, effect: &Effect) -> Option<Hidden> {
+    let is_scalar = |it: &&serde_json::Value| it.is_string() || it.is_number();
+    let value = effect.hidden.as_ref().filter(is_scalar)?;
+    let own = effect.value.as_ref().filter(is_scalar);
     let is_size = matches!(
         &Vec::from_iter(effect.path.iter().map(Segment::name))[..],
         [.., "replicas" | "replicaCount"] | [.., "limits" | "requests", _]
     );
-    let is_later = matches!(
+    let hides_a_value = matches!(
         verdict.state,
-        OverrideState::Stale | OverrideState::Superseded
+        OverrideState::Needed | OverrideState::Stale | OverrideState::Superseded
     );
-    let recorded = marks.record(verdict.place)?.hidden.pop_first()?;
-    (is_later && (is_size || effect.is_version())).then(|| Hidden {
-        recorded,
+    // The record of an override of several objects may have the value of another namespace.
+    let mut recorded = marks.record(verdict.place)?.hidden;
+    let recorded = recorded.pop_first().filter(|_| recorded.is_empty());
+    (hides_a_value && (is_size || effect.is_version())).then(|| Hidden {
+        recorded: recorded.unwrap_or_default(),
         current: value.to_string(),
+        own: own.map(ToString::to_string).unwrap_or_default(),
     })
 }
 

@@ -40,7 +40,7 @@ impl CleanupDiff {
     fn reverted(&self, tree: FileTree<'_>) -> Result<Option<Contents>, ReadError> {
         let mut files = Contents::new();
         for (file, [before, after]) in &self.0 {
-            let text = match (before, after, super::text_of(tree, file)?) {
+            let text = match (before, after, tree.utf8_text(file)?) {
                 (Some(before), None, None) => Some(before.clone()),
                 (Some(before), Some(after), Some(now)) => inverse::reverted([before, after], &now),
                 _ => None,
@@ -58,9 +58,15 @@ impl CleanupDiff {
     /// # Errors
     /// Fails if a file cannot be read.
     pub fn removed_overrides(&self, site: &mut Site<'_, '_>) -> Result<Vec<Found>, ReadError> {
-        let Some(files) = self.reverted(site.tree)? else {
-            return Ok(Vec::new());
+        // Its files as they were still show what the other files have now.
+        let as_they_were = || {
+            let texts = self
+                .0
+                .iter()
+                .map(|(file, [before, _])| (file.clone(), before.clone()));
+            Contents::from_iter(texts.map(|(file, text)| (file, text.map(String::into_bytes))))
         };
+        let files = self.reverted(site.tree)?.unwrap_or_else(as_they_were);
         let mut found = site.with_files(&files, |site| overrides_in(site, &files))?;
         found.retain(|it| self.removes(it));
         Ok(found)
@@ -88,8 +94,12 @@ impl CleanupDiff {
             return Ok(impossible());
         };
         let mut back = site.with_files(&files, |site| overrides_in(site, &files))?;
-        // Another object may have an override with the same line.
-        back.retain(|it| self.removes(it) && now.iter().all(|other| other.identity != it.identity));
+        // Another object may have an override with the same line. One that has returned in part has another state.
+        let is_there = |it: &Found| {
+            let mut all = now.iter();
+            all.any(|other| (&other.identity, other.state) == (&it.identity, it.state))
+        };
+        back.retain(|it| self.removes(it) && !is_there(it));
         if back.is_empty() || back.iter().any(|it| it.state == OverrideState::Unknown) {
             return Ok(impossible());
         }

@@ -31,6 +31,8 @@ pub(super) struct Verdict {
     pub(super) keeps_item: bool,
     /// Whether the release that supersedes it has a lower version.
     pub(super) hides_lower_version: bool,
+    /// Whether it puts its variable behind another that refers to it.
+    pub(super) breaks_reference: bool,
 }
 
 impl Verdict {
@@ -42,6 +44,7 @@ impl Verdict {
             stops_applier: false,
             keeps_item: false,
             hides_lower_version: false,
+            breaks_reference: false,
         }
     }
 
@@ -142,7 +145,12 @@ impl Judge<'_, '_> {
         // The copy of a list is the fix itself, and no item around it.
         let is_copy = |it: &Effect| is_list(it) && marks.name(place) == it.setting();
         Ok(if changed.is_empty() {
-            Verdict::new(place, OverrideState::Needed, recorded)
+            Verdict {
+                breaks_reference: self
+                    .trial
+                    .breaks_reference((place, &recorded), self.cache)?,
+                ..Verdict::new(place, OverrideState::Needed, recorded)
+            }
         } else if changed.iter().all(brings_back) {
             Verdict {
                 keeps_item: recorded.is_empty() && !changed.iter().any(is_copy),
@@ -228,10 +236,10 @@ impl Judge<'_, '_> {
                     .trial
                     .source((place, effect), &version.text, self.inputs, self.cache)?
                 {
+                    Some(source) if source.is_automated => Origin::Automation,
                     Some(source) if !source.is_default && (self.is_private)(&source.file)? => {
                         Origin::OwnFile
                     }
-                    Some(source) if source.is_automated => Origin::Automation,
                     _ => Origin::FileOfSeveral,
                 };
             if !version.is_release(origin) {

@@ -63,7 +63,11 @@ impl Survey {
         let changed = site.tree.files.changes_since(&before).into_iter();
         let changed = BTreeSet::from_iter(changed.map(|change| change.path));
         for file in changed.iter().filter(|file| site.may_have_overrides(file)) {
-            match super::text_of(site.tree, file)?.is_some_and(|text| has_record(&text)) {
+            match site
+                .tree
+                .utf8_text(file)?
+                .is_some_and(|text| has_record(&text))
+            {
                 true => recorded.insert(file.clone()),
                 false => recorded.remove(file),
             };

@@ -148,6 +148,25 @@ impl<'t> Trial<'t> {
         Ok(effects)
     }
 
+    /// Whether a node puts its variable behind one that refers to it. The base may have gained that one since.
+    pub(super) fn breaks_reference(
+        &self,
+        (place, effects): (Place, &[Effect]),
+        cache: &mut Cache,
+    ) -> Result<bool, ReadError> {
+        let is_late_in = |view: &View| {
+            let mut all = effects.iter();
+            all.any(|it| self.deployment.has_variable_after_its_use(view, it))
+        };
+        if !self.view.as_ref().is_some_and(is_late_in) {
+            return Ok(false);
+        }
+        let files = Removal::new(self.marks, &[place], &self.gone).contents();
+        Ok(self
+            .view_of(&files, cache)?
+            .is_some_and(|it| !is_late_in(&it)))
+    }
+
     /// Returns the fields that a node would change if it had another value. `None` if it has no value to change.
     pub(super) fn reach(
         &self,
@@ -203,7 +222,7 @@ impl<'t> Trial<'t> {
         let without = Overlay::new(self.tree, &removed);
         let mut tried = 0;
         for file in inputs {
-            let text = super::text_of(without.tree(), file)?.unwrap_or_default();
+            let text = without.tree().utf8_text(file)?.unwrap_or_default();
             let lines = Vec::from_iter(text.split_inclusive('\n'));
             for (at, line) in lines.iter().enumerate() {
                 let (content, comment) = split_comment(line);

@@ -260,7 +260,7 @@ impl BranchState {
                     false => self.end_cycle(now, *outcome, &mut effects),
                 }
                 self.take_findings(now, compared, &mut effects);
-                self.announce_overrides(&mut effects);
+                self.announce_overrides(now, &mut effects);
             }
             Event::CycleLost => {
                 self.only_compares = false;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::observation::Observation;
-use model::overrides::{APPLIER_FAILS, Override, OverrideState, automation_warning};
-use model::{ApplierOwner, DesiredObject, ResourceId, TargetKey};
+use model::overrides::{APPLIER_FAILS, DROPPED_TIME, Override, OverrideState, automation_warning};
+use model::{ApplierOwner, DesiredObject, Millis, Now, ResourceId, TargetKey};
 
 use super::{BranchState, TargetState};
 use crate::cycle::{CleanupOutcome, DroppedFix};
@@ -29,12 +29,31 @@ pub struct Overrides {
     newly_failing: BTreeSet<ApplierOwner>,
     /// What cleanups have done to objects that are not known yet, as just after a start. Oldest first.
     untold: Vec<(Override, News)>,
+    /// The fixes that the tip lacks because of a cleanup.
+    dropped: Vec<Dropped>,
+}
+
+#[derive(Debug, Clone)]
+struct Dropped {
+    report: Override,
+    /// `None` after that time, or after an edit of its object.
+    listed_until: Option<Millis>,
 }
 
 /// The reason and the message of an Event.
 type News = (Notice, String);
 
 impl Overrides {
+    /// Returns those of the last scan, and the recently dropped fixes.
+    pub fn listed(&self) -> Arc<[Override]> {
+        if self.dropped.is_empty() {
+            return Arc::clone(&self.all);
+        }
+        let dropped = self.dropped.iter().filter(|it| it.listed_until.is_some());
+        let dropped = dropped.map(|it| it.report.dropped());
+        self.all.iter().cloned().chain(dropped).collect()
+    }
+
     pub(super) fn note_observation(&mut self, observation: &Observation) {
         for (owner, reading) in &observation.readings {
             match (reading.is_failing, self.failing.contains(owner)) {
@@ -51,8 +70,11 @@ impl Overrides {
 
 impl BranchState {
     /// Announces what has changed since the last cycle. An override waits until its object is known.
-    pub(super) fn announce_overrides(&mut self, effects: &mut Vec<Effect>) {
+    pub(super) fn announce_overrides(&mut self, now: Now, effects: &mut Vec<Effect>) {
         for (key, target) in self.targets.all_mut() {
+            for dropped in &mut target.overrides.dropped {
+                dropped.listed_until.take_if(|end| *end <= now.monotonic);
+            }
             let all = Arc::clone(&target.overrides.all);
             let mut announced = BTreeSet::new();
             for found in all.iter().filter(|it| it.is_in_the_way()) {
@@ -106,18 +128,36 @@ impl BranchState {
         effects.push(Effect::Announce(Box::new(Occurrence::Cleanup(cleanup))));
     }
 
-    pub(super) fn announce_dropped_fix(&mut self, dropped: &DroppedFix, effects: &mut Vec<Effect>) {
-        let message = format!(
-            "{} has its value from before a fix again, because commit {} has removed that fix; if it is still needed, make the edit again or revert that commit",
-            dropped.report.subject(),
-            dropped.cleanup.short()
-        );
-        self.tell_editors(
-            &dropped.target,
-            &dropped.report,
-            (Notice::FixDropped, message),
-            effects,
-        );
+    /// Replaces the dropped fixes of a target, and warns of each new one that no cleanup has announced.
+    pub(super) fn take_dropped_fixes(
+        &mut self,
+        now: Now,
+        key: &TargetKey,
+        fixes: Vec<DroppedFix>,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Some(target) = self.targets.get_mut(key) else {
+            return;
+        };
+        let earlier = std::mem::take(&mut target.overrides.dropped);
+        for DroppedFix { report, cleanup } in fixes {
+            let subject = report.subject();
+            let known = earlier.iter().find(|it| it.report.subject() == subject);
+            if known.is_none() && report.loss().is_none() {
+                let message = format!(
+                    "{subject} has its value from before a fix again, because commit {} has removed that fix; if it is still needed, make the edit again or revert that commit",
+                    cleanup.short()
+                );
+                let news = (Notice::FixDropped, message);
+                target.overrides.untold.push((report.clone(), news));
+            }
+            let end = now.after(DROPPED_TIME).monotonic;
+            target.overrides.dropped.push(Dropped {
+                listed_until: known.map_or(Some(end), |it| it.listed_until),
+                report,
+            });
+        }
+        tell_known_objects(key, target, effects);
     }
 
     /// Warns of the edits that Flux's image automation will undo.
@@ -149,6 +189,20 @@ impl BranchState {
             target.overrides.untold.push((found.clone(), news));
             tell_known_objects(key, target, effects);
         }
+    }
+}
+
+impl TargetState {
+    /// Stops listing the fixes that some objects have lost. Whoever edits one has seen what it runs.
+    pub(super) fn forget_dropped_fixes(&mut self, edited: &[ResourceId]) {
+        let mut dropped = std::mem::take(&mut self.overrides.dropped);
+        for fix in &mut dropped {
+            let objects = objects_of(self, &fix.report);
+            if objects.iter().any(|it| edited.contains(it.id())) {
+                fix.listed_until = None;
+            }
+        }
+        self.overrides.dropped = dropped;
     }
 }
 

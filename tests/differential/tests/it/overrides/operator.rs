@@ -26,7 +26,7 @@ use serde_json::{Value, json};
 use super::layout::{Files, Layout, Route, applier, chart_output};
 use super::render::{Programs, in_memory, merge};
 
-/// Stands in for Helm where our renderer stands in for kustomize.
+/// A stub of Helm, for the histories that run without the real programs.
 #[derive(Default)]
 struct ChartAsFunction {
     defaults: Value,

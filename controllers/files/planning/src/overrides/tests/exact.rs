@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use kustomize::change::{DesiredChange, Normalizer, ObjectKey, Scope, change_render};
 use kustomize::{Cache, PatchMode};
-use model::overrides::OverrideState::{Lapsed, Needed};
+use model::overrides::OverrideState::{Lapsed, Needed, Stale};
 use serde_json::json;
 
+use super::super::Restoration;
 use super::overlays::{BASE, WEB, overlay};
 use super::{OVERLAY, RESOURCES, Repository};
 
@@ -70,6 +71,63 @@ fn a_variable_goes_behind_the_one_that_it_names_or_is_refused() {
 }
 
 #[test]
+fn a_last_variable_is_reported_once_the_base_refers_to_it() {
+    let pool = "        - {name: POOL, value: small}\n";
+    let mut repository = with_variables(&[MODE, pool].concat());
+    repository.fix("small", "huge");
+    assert!(!repository.found()[0].reports[0].is_in_the_way());
+
+    let url = "        - {name: URL, value: 'db/$(POOL)'}\n";
+    repository.release(BASE, pool, &[pool, url].concat());
+    let report = repository.found().remove(0).reports.remove(0);
+    assert!(
+        report.is_in_the_way() && report.message().contains("$(NAME)"),
+        "{report}"
+    );
+}
+
+/// The release has changed the line above the override, so its revert conflicts with the cleanup.
+#[test]
+fn a_fix_returns_with_either_side_of_a_conflicting_revert() {
+    for takes_our_entry in [false, true] {
+        let mut repository = overlay();
+        let worker = WEB.replace("name: web", "name: worker");
+        repository.put(BASE, &format!("{WEB}---\n{worker}"));
+        let settings = "patches:\n- path: own.yaml\nnamespace: shop\nimages:\n- name: example.com/web\n  newTag: 1.4.0\n";
+        repository.put(OVERLAY, &[RESOURCES, settings].concat());
+        let own = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: worker\n  namespace: shop\nspec:\n  replicas: 2\n";
+        repository.put("production/own.yaml", own);
+        repository.live = WEB.replace("web:1.0", "web:1.4.0");
+        repository.fix("web:1.4.0", "web:1.4.1");
+        let (fixed, earlier) = (repository.text(OVERLAY), repository.found());
+
+        repository.push(OVERLAY, "newTag: 1.4.0", "newTag: 1.5.0");
+        let diff = repository.clean_up_since(&earlier);
+        repository.assert_clean();
+        let entries = |text: &str| text.split_once("images:").unwrap().1.to_owned();
+        match takes_our_entry {
+            true => repository.push(
+                OVERLAY,
+                &entries(&repository.text(OVERLAY)),
+                &entries(&fixed),
+            ),
+            false => repository.push(OVERLAY, "newTag: 1.5.0", "newTag: 1.4.0"),
+        }
+
+        let now = repository.found();
+        let restoration = repository.at_site(|site, _| diff.restore(site, &earlier, &now).unwrap());
+        let Restoration::Planned(plan) = restoration else {
+            panic!("{restoration:?} for {}", repository.own_files());
+        };
+        for (file, content) in &plan.files {
+            repository.write(file, content.as_deref());
+        }
+        assert_eq!(repository.text(OVERLAY), fixed);
+        assert_renders_as_live(&repository);
+    }
+}
+
+#[test]
 fn a_label_that_repeats_the_tag_follows_it() {
     let mut repository = overlay();
     let settings = "images:\n- name: example.com/web\n  newTag: v1\nreplacements:\n\
@@ -97,6 +155,19 @@ fn a_rollback_spares_a_private_line_that_image_automation_writes() {
     assert_renders_as_live(&repository);
     assert_eq!(repository.states(), [Needed]);
     assert_eq!(repository.release(own, "web:1.4", "web:1.5"), [Lapsed]);
+}
+
+#[test]
+fn image_automation_lowers_no_fix_through_a_private_line() {
+    let own = "production/web.yaml";
+    let document = WEB.replace("web:1.0", &format!("web:1.4.0{POLICY}"));
+    let mut repository = Repository::new(
+        &[(OVERLAY, "resources:\n- web.yaml\n"), (own, &document)],
+        &document,
+    );
+    repository.fix("web:1.4.0", "web:1.5.0");
+    assert_eq!(repository.release(own, "web:1.4.0", "web:1.4.1"), [Stale]);
+    assert_renders_as_live(&repository);
 }
 
 #[test]

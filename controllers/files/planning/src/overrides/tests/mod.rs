@@ -21,7 +21,7 @@ use model::{
 };
 use serde_json::{Value, json};
 
-use super::{Cause, Found, Site, Survey, clean_up};
+use super::{Cause, CleanupDiff, Found, Site, Survey, clean_up};
 use crate::{Helm, Planner};
 
 const OVERLAY: &str = "production/kustomization.yaml";
@@ -249,13 +249,18 @@ impl Repository {
         states
     }
 
-    fn clean_up_since(&mut self, before: &[Found]) {
+    fn clean_up_since(&mut self, before: &[Found]) -> CleanupDiff {
         let mut ended = self.found();
         ended.retain(|it| it.cause(before) == Cause::Ended);
         let cleanup = self.at_site(|site, _| clean_up(site, &ended).unwrap());
+        let mut diff = CleanupDiff::default();
         for (path, content) in &cleanup.files {
+            let before = self.files.tree().utf8_text(path).unwrap();
             self.write(path, content.as_deref());
+            let after = self.files.tree().utf8_text(path).unwrap();
+            diff.0.insert(path.clone(), [before, after]);
         }
+        diff
     }
 
     #[track_caller]

@@ -157,6 +157,9 @@ impl BranchState {
             target.refused_by_write = false;
             target.prune_limit.note_verdict(draft, &verdict);
             target.mass_removal.note_verdict(&verdict);
+            if let Some(write) = &verdict.write {
+                target.forget_dropped_fixes(&write.objects);
+            }
             for collection in draft.collections() {
                 let to = match verdict.write {
                     Some(_) => CollectionProgress::Decided,

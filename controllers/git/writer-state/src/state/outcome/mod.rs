@@ -88,8 +88,8 @@ impl BranchState {
         for cleanup in outcome.cleanups {
             self.announce_cleanup(cleanup, effects);
         }
-        for dropped in &outcome.dropped_fixes {
-            self.announce_dropped_fix(dropped, effects);
+        for (key, dropped) in outcome.dropped_fixes {
+            self.take_dropped_fixes(now, &key, dropped, effects);
         }
         let has_moved = outcome.lost_races > 0;
         for replay in outcome.replayed {

@@ -1,12 +1,12 @@
 //! Finds the commits that have written and ended an override.
 
-use model::{CommitId, Content, Contents as _, FileEntry, FolderPath, RepoPath};
+use model::{CommitId, FileTree, FolderPath, RepoPath};
 use planning::overrides::{Cause, Found};
 use repository::CommitHeader;
 
 use super::Index;
 use crate::cycle::CycleError;
-use crate::cycle::cycle_error::from_store;
+use crate::cycle::cycle_error::{from_read, from_store};
 use crate::cycle::history::MAX_COMMITS;
 use crate::cycle::order::Cycle;
 use crate::message::TargetConfig;
@@ -167,12 +167,10 @@ impl Cycle<'_> {
         let store = self.git.opened_store()?;
         let snapshot = store.snapshot(commit, &FolderPath::root());
         let snapshot = snapshot.map_err(|error| from_store(&error))?;
-        let Some(FileEntry::Regular { content, .. }) = snapshot.files.get(file) else {
-            return Ok(None);
+        let tree = FileTree {
+            files: &snapshot.files,
+            contents: &*store,
         };
-        Ok(match store.read(content) {
-            Ok(Content::Bytes(bytes)) => String::from_utf8(bytes.to_vec()).ok(),
-            _ => None,
-        })
+        tree.utf8_text(file).map_err(|error| from_read(&error))
     }
 }

@@ -37,6 +37,8 @@ struct OfTarget {
     scanned: Option<(CommitId, Vec<Found>)>,
     /// The commits up to this one need no cleanup any more.
     handled: Option<CommitId>,
+    /// The commit whose dropped fixes were reported last.
+    reported: Option<CommitId>,
     cleanups: reverts::Cleanups,
 }
 
@@ -154,14 +156,33 @@ impl Cycle<'_> {
             return Ok(());
         };
         for target in self.request.targets.clone() {
-            let Some((since, found)) = self.unhandled(&target, &tip) else {
+            let known = self.git.overrides.0.get(&target.key);
+            let scanned =
+                known.and_then(|it| it.scanned.as_ref().filter(|(commit, _)| *commit == tip));
+            let is_settled = known.is_some_and(|it| {
+                it.handled.as_ref() == Some(&tip) && it.reported.as_ref() == Some(&tip)
+            });
+            let Some((_, found)) = scanned.filter(|_| !is_settled).cloned() else {
                 continue;
             };
-            let is_due =
-                self.cleans_overrides(&target) && self.answer(&target, (&since, &tip), found)?;
-            if !is_due {
-                self.git.overrides.known(&target).handled = Some(tip.clone());
+            let since = known
+                .and_then(|it| it.handled.clone())
+                .filter(|it| *it != tip);
+
+            let mut dropped = Vec::new();
+            if self.cleans_overrides(&target) {
+                if let Some(since) = since
+                    && self.answer(&target, (&since, &tip), found.clone())?
+                {
+                    continue;
+                }
+                dropped = self.dropped_fixes(&target, &tip, &found)?;
             }
+            self.outcome
+                .dropped_fixes
+                .push((target.key.clone(), dropped));
+            let known = self.git.overrides.known(&target);
+            (known.handled, known.reported) = (Some(tip.clone()), Some(tip.clone()));
         }
         Ok(())
     }
@@ -173,8 +194,7 @@ impl Cycle<'_> {
         (since, tip): (&CommitId, &CommitId),
         mut found: Vec<Found>,
     ) -> Result<bool, CycleError> {
-        let follow_up = self.follow_up(target, (since, tip), &found)?;
-        let mut is_due = follow_up.is_due;
+        let mut is_due = self.follow_reverts(target, (since, tip), &found)?;
 
         found.retain(Found::may_be_cleaned);
         for (cause, found) in &self.ended_since(target, (since, tip), found)? {
@@ -184,18 +204,7 @@ impl Cycle<'_> {
                 is_due |= self.carry_out(target, (Purpose::Cleanup { cause }, tip), &cleanup)?;
             }
         }
-        // Another cycle would find them again.
-        if !is_due {
-            self.outcome.dropped_fixes.extend(follow_up.dropped);
-        }
         Ok(is_due)
-    }
-
-    /// Returns the last handled commit, and the overrides of the tip if that is a later one.
-    fn unhandled(&self, target: &TargetConfig, tip: &CommitId) -> Option<(CommitId, Vec<Found>)> {
-        let known = self.git.overrides.0.get(&target.key)?;
-        let (_, found) = known.scanned.as_ref().filter(|(commit, _)| commit == tip)?;
-        Some((known.handled.clone().filter(|it| it != tip)?, found.clone()))
     }
 
     fn cleans_overrides(&self, target: &TargetConfig) -> bool {

@@ -1,16 +1,15 @@
-//! Follows up on recent cleanups: undoes one whose cause is reverted, and warns if an old value returns in another way.
+//! Follows up on recent cleanups: undoes one whose cause is reverted, and lists the fixes that they have dropped.
 //!
 //! The history of the branch is their only record.
 
 use std::collections::BTreeSet;
 
-use model::overrides::Override;
+use model::overrides::{DROPPED_TIME, Override};
 use model::{CommitId, Millis, RepoPath, Signature};
 use planning::overrides::{CleanupDiff, Found, Restoration};
 
 use super::{Index, Purpose, cleanup_committer};
 use crate::commit_message::cleanup::{cause_in, reverted_commits};
-use crate::cycle::cycle_error::from_store;
 use crate::cycle::history::MAX_COMMITS;
 use crate::cycle::order::Cycle;
 use crate::cycle::{CycleError, DroppedFix};
@@ -35,8 +34,18 @@ struct Remembered {
     cause: String,
     time: Millis,
     diff: CleanupDiff,
-    /// The files whose change can make its overrides apply again, once they are known.
-    inputs: Option<BTreeSet<RepoPath>>,
+    /// `None` until it is first needed.
+    removed: Option<Removed>,
+}
+
+/// The overrides of a cleanup, as they would be if they were put back.
+struct Removed {
+    all: Vec<Found>,
+    /// Those that a revert should have restored.
+    unrestored: Vec<Override>,
+    /// The commit that this holds for, and the files whose change ends that.
+    commit: CommitId,
+    inputs: BTreeSet<RepoPath>,
 }
 
 struct Revert {
@@ -47,83 +56,108 @@ struct Revert {
     parent: CommitId,
 }
 
-/// What some new commits mean for the recent cleanups.
-#[derive(Default)]
-pub(super) struct FollowUp {
-    /// Whether a restoration is pushed, or waits for the next cycle.
-    pub(super) is_due: bool,
-    pub(super) dropped: Vec<DroppedFix>,
+impl Cleanups {
+    fn are_known_to_be_none(&self) -> bool {
+        self.read_up_to.is_some() && self.all.is_empty() && !self.has_new
+    }
 }
 
 impl Cycle<'_> {
-    /// Answers the commits after `since`. `now` are the overrides of the tip.
-    pub(super) fn follow_up(
+    /// Undoes the cleanups whose causes are reverted after `since`. `now` are the overrides of the tip. Returns whether a
+    /// restoration is pushed, or waits for the next cycle.
+    pub(super) fn follow_reverts(
         &mut self,
         target: &TargetConfig,
-        range: (&CommitId, &CommitId),
+        (since, tip): (&CommitId, &CommitId),
         now: &[Found],
-    ) -> Result<FollowUp, CycleError> {
+    ) -> Result<bool, CycleError> {
+        self.with_cleanups(target, tip, |cycle, cleanups| {
+            let commits = cycle.commits_of_others(since)?;
+            let reverts = cycle.reverts_among(&commits)?;
+            let mut is_due = false;
+            for cleanup in cleanups.iter_mut().rev() {
+                let has_its_cause = |it: &&Revert| {
+                    let mut reverted = it.reverted.iter();
+                    reverted.any(|it| it.short() == cleanup.cause)
+                };
+                let Some(revert) = reverts.iter().find(has_its_cause) else {
+                    continue;
+                };
+                let unrestored =
+                    cycle.restore(target, (cleanup, revert), (tip, now), &mut is_due)?;
+                if !unrestored.is_empty() {
+                    cycle.removed_by(target, cleanup, tip)?.unrestored = unrestored;
+                }
+            }
+            Ok(is_due)
+        })
+    }
+
+    /// Returns the fixes that cleanups have removed, and that nothing in the tip replaces.
+    pub(super) fn dropped_fixes(
+        &mut self,
+        target: &TargetConfig,
+        tip: &CommitId,
+        now: &[Found],
+    ) -> Result<Vec<DroppedFix>, CycleError> {
+        self.with_cleanups(target, tip, |cycle, cleanups| {
+            let mut dropped: Vec<DroppedFix> = Vec::new();
+            for cleanup in cleanups.iter_mut().rev() {
+                let commit = cleanup.commit.clone();
+                let is_recent = cycle.request.started_at < cleanup.time + DROPPED_TIME;
+                let removed = cycle.removed_by(target, cleanup, tip)?;
+                let is_missed = |found: &&Found| {
+                    let is_lost = found.reports.iter().any(|it| it.loss().is_some());
+                    (found.is_needed() || (is_lost && is_recent))
+                        && !found.is_replaced_by_one_of(now)
+                };
+                let missed = removed
+                    .all
+                    .iter()
+                    .filter(is_missed)
+                    .flat_map(|it| &it.reports);
+                for report in missed.chain(&removed.unrestored) {
+                    if dropped
+                        .iter()
+                        .all(|it| it.report.subject() != report.subject())
+                    {
+                        dropped.push(DroppedFix {
+                            report: report.clone(),
+                            cleanup: commit.clone(),
+                        });
+                    }
+                }
+            }
+            Ok(dropped)
+        })
+    }
+
+    /// Works on the remembered cleanups of the tip, if there are any.
+    fn with_cleanups<T: Default>(
+        &mut self,
+        target: &TargetConfig,
+        tip: &CommitId,
+        work: impl FnOnce(&mut Self, &mut [Remembered]) -> Result<T, CycleError>,
+    ) -> Result<T, CycleError> {
+        if self
+            .git
+            .overrides
+            .known(target)
+            .cleanups
+            .are_known_to_be_none()
+        {
+            return Ok(T::default());
+        }
         let mut cleanups = std::mem::take(&mut self.git.overrides.known(target).cleanups);
-        let result = self.follow_up_on(&mut cleanups, target, range, now);
+        let read = self.read_cleanups(&mut cleanups, tip);
+        let result = read.and_then(|()| match cleanups.all.is_empty() {
+            true => Ok(T::default()),
+            false => work(self, &mut cleanups.all),
+        });
         let known = &mut self.git.overrides.known(target).cleanups;
         cleanups.has_new |= known.has_new;
         *known = cleanups;
         result
-    }
-
-    fn follow_up_on(
-        &mut self,
-        cleanups: &mut Cleanups,
-        target: &TargetConfig,
-        (since, tip): (&CommitId, &CommitId),
-        now: &[Found],
-    ) -> Result<FollowUp, CycleError> {
-        let mut follow_up = FollowUp::default();
-        if cleanups.read_up_to.is_some() && cleanups.all.is_empty() && !cleanups.has_new {
-            return Ok(follow_up);
-        }
-        let commits = self.commits_of_others(since)?;
-        if commits.is_empty() {
-            return Ok(follow_up);
-        }
-        self.read_cleanups(cleanups, tip)?;
-        if cleanups.all.is_empty() {
-            return Ok(follow_up);
-        }
-
-        let reverts = self.reverts_among(&commits)?;
-        let changed = self.git.opened_store()?.changed_paths(since, tip);
-        let changed = changed.map_err(|error| from_store(&error))?;
-        for cleanup in cleanups.all.iter_mut().rev() {
-            let has_its_cause = |it: &&Revert| {
-                let mut reverted = it.reverted.iter();
-                reverted.any(|it| it.short() == cleanup.cause)
-            };
-            let may_apply_again = (cleanup.inputs.as_ref())
-                .is_none_or(|inputs| changed.iter().any(|it| inputs.contains(it)));
-            let reports = match reverts.iter().find(has_its_cause) {
-                Some(revert) => {
-                    self.restore(target, (cleanup, revert), (tip, now), &mut follow_up)?
-                }
-                None if may_apply_again => self.returned(target, cleanup, (since, tip), now)?,
-                None => continue,
-            };
-            for report in reports {
-                let subject = report.subject();
-                if follow_up
-                    .dropped
-                    .iter()
-                    .all(|it| it.report.subject() != subject)
-                {
-                    follow_up.dropped.push(DroppedFix {
-                        target: target.key.clone(),
-                        cleanup: cleanup.commit.clone(),
-                        report,
-                    });
-                }
-            }
-        }
-        Ok(follow_up)
     }
 
     /// Puts the overrides of a cleanup back. Returns those for which that fails.
@@ -132,7 +166,7 @@ impl Cycle<'_> {
         target: &TargetConfig,
         (cleanup, revert): (&Remembered, &Revert),
         (tip, now): (&CommitId, &[Found]),
-        follow_up: &mut FollowUp,
+        is_any_due: &mut bool,
     ) -> Result<Vec<Override>, CycleError> {
         let earlier = self.overrides_in(target, &revert.parent)?;
         let restoration = self.git.at_site((target, Index::Tip), tip, |site, _| {
@@ -147,39 +181,42 @@ impl Cycle<'_> {
                     revert: &revert.commit,
                 };
                 let is_due = self.carry_out(target, (purpose, tip), &plan)?;
-                follow_up.is_due |= is_due;
+                *is_any_due |= is_due;
                 let refused = plan.overrides.into_iter().filter(|_| !is_due);
                 refused.flat_map(|it| it.reports).collect()
             }
         })
     }
 
-    /// Returns the overrides of a cleanup whose recorded values have returned after `since`.
-    fn returned(
+    /// Renders the overrides of a cleanup again if one of their inputs has changed.
+    fn removed_by<'c>(
         &mut self,
         target: &TargetConfig,
-        cleanup: &mut Remembered,
-        (since, tip): (&CommitId, &CommitId),
-        now: &[Found],
-    ) -> Result<Vec<Override>, CycleError> {
-        let mut removed_in = |index, commit| {
-            let found = self.git.at_site((target, index), commit, |site, _| {
-                cleanup.diff.removed_overrides(site)
-            });
-            found.map(Option::unwrap_or_default)
+        cleanup: &'c mut Remembered,
+        tip: &CommitId,
+    ) -> Result<&'c mut Removed, CycleError> {
+        let store = self.git.opened_store()?;
+        let holds = |known: &Removed| {
+            let changed = store.changed_paths(&known.commit, tip);
+            changed.is_ok_and(|files| !files.iter().any(|it| known.inputs.contains(it)))
         };
-        let mut found = removed_in(Index::Tip, tip)?;
-        let inputs = found.iter().flat_map(|it| it.inputs.iter());
-        let inputs = BTreeSet::from_iter(inputs.chain(cleanup.diff.0.keys()).cloned());
-
-        found.retain(|it| it.is_needed() && !it.is_replaced_by_one_of(now));
-        if !found.is_empty() {
-            let mut before = removed_in(Index::Earlier, since)?;
-            before.retain(Found::is_needed);
-            found.retain(|it| !it.is_replaced_by_one_of(&before));
+        if let Some(known) = cleanup.removed.take().filter(holds) {
+            let commit = tip.clone();
+            return Ok(cleanup.removed.insert(Removed { commit, ..known }));
         }
-        cleanup.inputs = Some(inputs);
-        Ok(found.into_iter().flat_map(|it| it.reports).collect())
+
+        let all = self.git.at_site((target, Index::Tip), tip, |site, _| {
+            cleanup.diff.removed_overrides(site)
+        })?;
+        let all = all.unwrap_or_default();
+        let inputs = all.iter().flat_map(|it| it.inputs.iter());
+        let inputs = BTreeSet::from_iter(inputs.chain(cleanup.diff.0.keys()).cloned());
+        Ok(cleanup.removed.insert(Removed {
+            all,
+            unrestored: Vec::new(),
+            commit: tip.clone(),
+            inputs,
+        }))
     }
 
     /// Returns the commits after `since` that are not our edits, with their messages.
@@ -217,6 +254,9 @@ impl Cycle<'_> {
 
     /// Brings the remembered cleanups up to the tip.
     fn read_cleanups(&mut self, cleanups: &mut Cleanups, tip: &CommitId) -> Result<(), CycleError> {
+        if cleanups.read_up_to.as_ref() == Some(tip) {
+            return Ok(());
+        }
         let oldest = self.request.started_at.saturating_sub(MEMORY);
         let commits = match &cleanups.read_up_to {
             Some(known) if self.history().is_on_branch(known)? => {
@@ -242,7 +282,7 @@ impl Cycle<'_> {
                     diff: self.diff_of(&commit)?,
                     cause: cause.to_owned(),
                     time: header.time_ms,
-                    inputs: None,
+                    removed: None,
                     commit,
                 });
             }
