@@ -95,6 +95,7 @@ impl Edit {
     pub fn between(before: &DesiredObject, after: &DesiredObject) -> Self {
         let [old, new] = [before, after].map(DesiredObject::value_with_withheld);
         let fields = diff(&old, &new, &[&after.ownership(), &before.ownership()]).all();
+        let fields = crate::fields::within_containers(fields, &after.id().type_id, [&old, &new]);
 
         let mut edit = Self::of(after, Some(fields)).observed(Some(before), after);
         let object = edit.object_mut();

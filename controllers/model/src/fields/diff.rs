@@ -6,9 +6,11 @@ use serde_json::Value;
 
 use super::ownership::{Ownership, child};
 use super::{FieldPath, ItemKey, Step};
+use crate::TypeId;
 
 /// The built-in lists whose key is `name`, and in which the API server accepts a name twice.
 const MAY_REPEAT_NAMES: [&str; 2] = ["env", "imagePullSecrets"];
+const CONTAINER_LISTS: [&str; 2] = ["containers", "initContainers"];
 
 /// The result of [`diff`].
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -45,6 +47,35 @@ pub fn diff_by_name(old: &Value, new: &Value) -> Vec<FieldPath> {
     };
     walk.compare(Some(old), Some(new), &[]);
     walk.found.all()
+}
+
+/// Replaces each changed list of containers in a custom kind by the fields that differ in it. The API server often
+/// takes such a list for one value, but a fix of a limit and a release of the image have nothing to do with each other.
+pub(crate) fn within_containers(
+    fields: Vec<FieldPath>,
+    type_id: &TypeId,
+    [old, new]: [&Value; 2],
+) -> Vec<FieldPath> {
+    let has_keyed_containers = ["", "apps", "batch"].contains(&&*type_id.group);
+    let parts = |field: FieldPath| {
+        let is_list = matches!(field.0.last(), Some(Step::Key(key)) if CONTAINER_LISTS.contains(&key.as_str()));
+        let lists = field.get(old).zip(field.get(new));
+        let Some((old, new)) = lists.filter(|_| is_list && !has_keyed_containers) else {
+            return vec![field];
+        };
+        let mut walk = Walk {
+            is_by_name: true,
+            path: field.0.clone(),
+            ..Walk::default()
+        };
+        walk.compare(Some(old), Some(new), &[]);
+        // Only the whole list says where each item is.
+        match walk.found.reordered.is_empty() {
+            true => walk.found.fields,
+            false => vec![field],
+        }
+    };
+    fields.into_iter().flat_map(parts).collect()
 }
 
 #[derive(Default)]

@@ -28,6 +28,7 @@ use crate::resource::ServedType;
 use crate::sanitize::copies::SensitiveValues;
 use crate::wildcard::matches;
 
+pub(crate) use diff::within_containers;
 pub use diff::{Difference, diff, diff_by_name};
 pub(crate) use item_key::DEFAULT_PROTOCOL;
 use item_key::ItemKey;

@@ -351,3 +351,33 @@ fn a_new_document_lacks_what_a_webhook_has_added() {
         json!({"list": [{"name": "own"}]})
     );
 }
+
+#[test]
+fn an_edit_of_a_custom_kinds_containers_names_only_its_field() {
+    let whole = json!({"f:containers": {}});
+    let (app, proxy) = (
+        json!({"name": "app", "image": "a:1", "args": ["x"]}),
+        json!({"name": "proxy"}),
+    );
+    let before = object(
+        json!({"containers": [app, proxy]}),
+        &[(FLUX, 1, whole.clone())],
+    );
+    for (containers, expected) in [
+        (
+            json!([{"name": "app", "image": "a:2", "args": ["x"]}, proxy]),
+            r#".spec.containers[name="app"].image"#,
+        ),
+        (
+            json!([{"name": "app", "image": "a:1"}, proxy]),
+            r#".spec.containers[name="app"].args"#,
+        ),
+        (json!([proxy, app]), ".spec.containers"),
+    ] {
+        let managers = [(FLUX, 1, json!({})), ("kubectl-edit", 2, whole.clone())];
+        let after = object(json!({"containers": containers}), &managers);
+        let (writer, fields) = classify_write(Some(&before), &after);
+        let fields = Vec::from_iter(fields.unwrap().iter().map(ToString::to_string));
+        assert_eq!((writer, fields), (Writer::User, vec![expected.to_owned()]));
+    }
+}

@@ -5,6 +5,7 @@
 
 use serde_json::{Map, Value};
 
+use super::diff::within_containers;
 use super::{FieldPath, Ownership, diff, injected};
 use crate::applier::Writer;
 use crate::edit::Edit;
@@ -109,7 +110,8 @@ pub fn classify_write(
             [&old_owners, &new_owners],
         );
     }
-    (writer, before.map(|_| difference.all()))
+    let fields = within_containers(difference.all(), &after.id().type_id, [&old, &new]);
+    (writer, before.map(|_| fields))
 }
 
 fn only_applied(fields: &[&FieldPath], owners: &Ownership) -> bool {

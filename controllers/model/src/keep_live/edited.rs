@@ -54,6 +54,8 @@ impl EditedField {
         let [old_owners, new_owners] = live.map(|state| Ownership::of(&state.value));
         let [before, after] = sanitized.map(DesiredObject::value_with_withheld);
         let paths = diff(&before, &after, &[&new_owners, &old_owners]).all();
+        let type_id = &sanitized[1].id().type_id;
+        let paths = crate::fields::within_containers(paths, type_id, [&before, &after]);
 
         let [old, new] = live.map(|state| Value::Object(state.value.clone()));
         let with_values = |path: FieldPath| {

@@ -51,7 +51,6 @@ struct Pushed {
 /// The expected failures. Each has a test that fails without its excuse.
 #[derive(Clone, Copy)]
 enum Excuse {
-    SecondFixOfAtomicList,
     PatchKeepsItsOrder,
     VariableIsThereTwice,
     EntryReachesAnotherWorkload,
@@ -167,15 +166,7 @@ impl<'p> History<'p> {
                 .find(|it| it["metadata"]["name"] == field.workload)
                 .unwrap()
         });
-        match self.operator.commit_edit(&mut self.files, states) {
-            Err(refusal)
-                if self.excuses(Excuse::SecondFixOfAtomicList)
-                    && refusal.to_string().contains("SuppliedByApplier") =>
-            {
-                return Ok(());
-            }
-            result => result?,
-        }
+        self.operator.commit_edit(&mut self.files, states)?;
         self.operator.follow(&mut self.files, None)?;
         self.running = self
             .programs
@@ -415,11 +406,6 @@ impl<'p> History<'p> {
             Vec::from_iter(containers.map(|it| it["name"].take()))
         };
         let applies = match excuse {
-            Excuse::SecondFixOfAtomicList => {
-                self.layout.route == Route::Applier
-                    && self.layout.is_custom
-                    && !self.fixes.is_empty()
-            }
             Excuse::PatchKeepsItsOrder => order(self.running.clone()) != order(self.without_us()),
             Excuse::VariableIsThereTwice => {
                 self.layout.is_custom
