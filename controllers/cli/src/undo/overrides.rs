@@ -90,23 +90,45 @@ fn hides_later_commit(found: &GitOverride) -> bool {
     ["Stale", "Superseded"].contains(&found.status.state.as_str())
 }
 
-/// Whether an override stays after a step. The old value was a fix too, or an edit of another object has changed Git's.
+/// Whether the override of an image stays after a step. The old image was a fix too, or an edit of another workload has
+/// changed Git's.
 fn outlasts(found: &GitOverride, step: &Step) -> bool {
-    !is_release(found) && value_in_git(found, step).is_some_and(|it| step.to != Some(it))
+    step.field.key() == Some("image")
+        && !is_release(found)
+        && value_in_git(found, step).is_some_and(|it| step.to != Some(it))
 }
 
-/// Only a render would show which field a Helm value sets. One whose values are shown is known by them, and any other
-/// may set any other field.
+/// Only a render would show which field a Helm value sets. One whose values are shown is known by its key and its own
+/// value, and any other may set any other field.
 fn may_be_about(found: &GitOverride, step: &Step) -> bool {
     let field = names(&step.field.to_string());
     match (is_release(found), &found.status.hidden) {
-        (true, Some(_)) => value_in_git(found, step).is_some(),
+        (true, Some(_)) => before_the_fix(found, step).is_some(),
         (true, None) => !has_shown_values(&field),
         (false, _) => {
             let own = names(&found.spec.field);
             own.iter().zip(&field).all(|(one, other)| one == other)
         }
     }
+}
+
+/// If a step takes away the value of a release's override, returns the text before it: that of an image, or none.
+fn before_the_fix(found: &GitOverride, step: &Step) -> Option<String> {
+    let fix = serde_json::from_str(&found.status.hidden.as_ref()?.own).ok()?;
+    let live = text(step.from.as_ref()?);
+    let start = live.strip_suffix(&text(&fix))?;
+
+    let key = step.field.key()?;
+    let own_key = names(&found.spec.field).pop()?;
+    let has_same_key = own_key.starts_with(key.trim_end_matches('s'));
+    let is_tag = key == "image" && (start.ends_with(':') || start.ends_with(":v"));
+    (is_tag || (start.is_empty() && has_same_key)).then(|| start.to_owned())
+}
+
+fn text(value: &Value) -> String {
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
 }
 
 fn has_shown_values(field: &[String]) -> bool {
@@ -123,36 +145,20 @@ fn names(field: &str) -> Vec<String> {
     names.map(|it| it.replace('"', "")).collect()
 }
 
-/// A Helm value sets a step's field if it has both of the step's values, whole or as the tags of one image.
+/// A Helm value certainly sets a step's field only if it has both of the step's values.
 fn value_in_git(found: &GitOverride, step: &Step) -> Option<Value> {
     let hidden = found.status.hidden.as_ref()?;
     let current: Value = serde_json::from_str(&hidden.current).ok()?;
-    let field = names(&step.field.to_string());
     if !is_release(found) {
-        return (names(&found.spec.field) == field).then_some(current);
+        return (names(&found.spec.field) == names(&step.field.to_string())).then_some(current);
     }
 
-    let text = |value: &Value| {
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned)
-    };
-    let (old, key) = (text(step.to.as_ref()?), field.last()?);
-    let start = old.strip_suffix(&hidden.recorded)?;
-    let fix = text(&serde_json::from_str(&hidden.own).ok()?);
-    if text(step.from.as_ref()?) != format!("{start}{fix}") {
-        return None;
-    }
-    let has_same_key = names(&found.spec.field)
-        .last()?
-        .starts_with(key.trim_end_matches('s'));
-    match start {
-        "" if has_same_key => Some(current),
-        image if image.ends_with(':') && key == "image" => {
-            Some(format!("{image}{}", text(&current)).into())
-        }
-        _ => None,
-    }
+    let start = before_the_fix(found, step)?;
+    let has_old_value = text(step.to.as_ref()?) == format!("{start}{}", hidden.recorded);
+    has_old_value.then(|| match start.is_empty() {
+        true => current,
+        false => format!("{start}{}", text(&current)).into(),
+    })
 }
 
 #[cfg(test)]
@@ -220,6 +226,17 @@ mod tests {
             let stopped = undone(found(owner, field, "Stale", &Value::Null), COMMAND);
             assert!(stopped.unwrap_err().contains("remove a.yaml"), "{owner}");
         }
+    }
+
+    #[test]
+    fn undo_of_a_second_fix_stops_at_a_stale_helm_value() {
+        let stale = found(
+            "release/shop",
+            "image.tag",
+            "Stale",
+            &hiding("1.3", "1.6", "2.0"),
+        );
+        assert!(undone(stale, IMAGE).unwrap_err().contains("remove a.yaml"));
     }
 
     #[test]

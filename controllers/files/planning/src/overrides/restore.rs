@@ -36,21 +36,21 @@ impl CleanupDiff {
         file.is_some_and(|[before, after]| count(before) > count(after))
     }
 
-    /// Returns its files without it; `None` if its lines have changed since.
-    fn reverted(&self, tree: FileTree<'_>) -> Result<Option<Contents>, ReadError> {
-        let mut files = Contents::new();
+    /// Returns its files without it, and whether that is exact. A file whose lines have changed since is as it was before
+    /// the cleanup, which still shows what the other files have now.
+    fn reverted(&self, tree: FileTree<'_>) -> Result<(Contents, bool), ReadError> {
+        let (mut files, mut is_exact) = (Contents::new(), true);
         for (file, [before, after]) in &self.0 {
             let text = match (before, after, tree.utf8_text(file)?) {
                 (Some(before), None, None) => Some(before.clone()),
                 (Some(before), Some(after), Some(now)) => inverse::reverted([before, after], &now),
                 _ => None,
             };
-            let Some(text) = text else {
-                return Ok(None);
-            };
-            files.insert(file.clone(), Some(text.into_bytes()));
+            is_exact &= text.is_some();
+            let text = text.or_else(|| before.clone());
+            files.insert(file.clone(), text.map(String::into_bytes));
         }
-        Ok(Some(files))
+        Ok((files, is_exact))
     }
 
     /// Returns the overrides that it has removed, as they would be in a site if they were put back.
@@ -58,15 +58,7 @@ impl CleanupDiff {
     /// # Errors
     /// Fails if a file cannot be read.
     pub fn removed_overrides(&self, site: &mut Site<'_, '_>) -> Result<Vec<Found>, ReadError> {
-        // Its files as they were still show what the other files have now.
-        let as_they_were = || {
-            let texts = self
-                .0
-                .iter()
-                .map(|(file, [before, _])| (file.clone(), before.clone()));
-            Contents::from_iter(texts.map(|(file, text)| (file, text.map(String::into_bytes))))
-        };
-        let files = self.reverted(site.tree)?.unwrap_or_else(as_they_were);
+        let (files, _) = self.reverted(site.tree)?;
         let mut found = site.with_files(&files, |site| overrides_in(site, &files))?;
         found.retain(|it| self.removes(it));
         Ok(found)
@@ -90,7 +82,7 @@ impl CleanupDiff {
         }
         let impossible =
             || Restoration::Impossible(missed.iter().flat_map(|it| it.reports.clone()).collect());
-        let Some(mut files) = self.reverted(site.tree)? else {
+        let (mut files, true) = self.reverted(site.tree)? else {
             return Ok(impossible());
         };
         let mut back = site.with_files(&files, |site| overrides_in(site, &files))?;

@@ -7,7 +7,7 @@ use kustomize::{Cache, PatchMode};
 use model::overrides::OverrideState::{Lapsed, Needed, Stale};
 use serde_json::json;
 
-use super::super::Restoration;
+use super::super::{Found, Restoration};
 use super::overlays::{BASE, WEB, overlay};
 use super::{OVERLAY, RESOURCES, Repository};
 
@@ -86,19 +86,44 @@ fn a_last_variable_is_reported_once_the_base_refers_to_it() {
     );
 }
 
+fn with_a_fix_beside_a_common_tag() -> Repository {
+    let mut repository = overlay();
+    let worker = WEB.replace("name: web", "name: worker");
+    repository.put(BASE, &format!("{WEB}---\n{worker}"));
+    let settings = "patches:\n- path: own.yaml\nnamespace: shop\nimages:\n- name: example.com/web\n  newTag: 1.4.0\n";
+    repository.put(OVERLAY, &[RESOURCES, settings].concat());
+    let own = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: worker\n  namespace: shop\nspec:\n  replicas: 2\n";
+    repository.put("production/own.yaml", own);
+    repository.live = WEB.replace("web:1.0", "web:1.4.0");
+    repository.fix("web:1.4.0", "web:1.4.1");
+    repository
+}
+
+#[test]
+fn a_returned_value_is_seen_after_a_later_fix_has_written_the_patch_again() {
+    let mut repository = with_a_fix_beside_a_common_tag();
+    let earlier = repository.found();
+    repository.push(OVERLAY, "newTag: 1.4.0", "newTag: 1.5.0");
+    let diff = repository.clean_up_since(&earlier);
+    repository.live = WEB.replace("web:1.0", "web:1.5.0");
+    repository.fix("128Mi", "512Mi");
+
+    for (tag, is_missed) in [("newTag: 1.5.0", false), ("newTag: 1.4.0", true)] {
+        repository.push(OVERLAY, "newTag: 1.5.0", tag);
+        let removed = repository.at_site(|site, _| diff.removed_overrides(site).unwrap());
+        assert_eq!(
+            removed.iter().any(Found::is_needed),
+            is_missed,
+            "{removed:?}"
+        );
+    }
+}
+
 /// The release has changed the line above the override, so its revert conflicts with the cleanup.
 #[test]
 fn a_fix_returns_with_either_side_of_a_conflicting_revert() {
     for takes_our_entry in [false, true] {
-        let mut repository = overlay();
-        let worker = WEB.replace("name: web", "name: worker");
-        repository.put(BASE, &format!("{WEB}---\n{worker}"));
-        let settings = "patches:\n- path: own.yaml\nnamespace: shop\nimages:\n- name: example.com/web\n  newTag: 1.4.0\n";
-        repository.put(OVERLAY, &[RESOURCES, settings].concat());
-        let own = "apiVersion: apps/v1\nkind: Deployment\nmetadata:\n  name: worker\n  namespace: shop\nspec:\n  replicas: 2\n";
-        repository.put("production/own.yaml", own);
-        repository.live = WEB.replace("web:1.0", "web:1.4.0");
-        repository.fix("web:1.4.0", "web:1.4.1");
+        let mut repository = with_a_fix_beside_a_common_tag();
         let (fixed, earlier) = (repository.text(OVERLAY), repository.found());
 
         repository.push(OVERLAY, "newTag: 1.4.0", "newTag: 1.5.0");

@@ -34,7 +34,8 @@ struct Remembered {
     cause: String,
     time: Millis,
     diff: CleanupDiff,
-    /// `None` until it is first needed.
+    /// The lines of the overrides whose fixes it has taken away. This and the next are `None` until they are needed.
+    lost: Option<Vec<String>>,
     removed: Option<Removed>,
 }
 
@@ -60,6 +61,10 @@ impl Cleanups {
     fn are_known_to_be_none(&self) -> bool {
         self.read_up_to.is_some() && self.all.is_empty() && !self.has_new
     }
+}
+
+fn is_loss(found: &Found) -> bool {
+    found.reports.iter().any(|it| it.loss().is_some())
 }
 
 impl Cycle<'_> {
@@ -104,12 +109,11 @@ impl Cycle<'_> {
             let mut dropped: Vec<DroppedFix> = Vec::new();
             for cleanup in cleanups.iter_mut().rev() {
                 let commit = cleanup.commit.clone();
-                let is_recent = cycle.request.started_at < cleanup.time + DROPPED_TIME;
+                let lost = cycle.recently_lost_by(target, cleanup)?;
                 let removed = cycle.removed_by(target, cleanup, tip)?;
                 let is_missed = |found: &&Found| {
-                    let is_lost = found.reports.iter().any(|it| it.loss().is_some());
-                    (found.is_needed() || (is_lost && is_recent))
-                        && !found.is_replaced_by_one_of(now)
+                    let is_still_lost = is_loss(found) && lost.contains(&found.line);
+                    (found.is_needed() || is_still_lost) && !found.is_replaced_by_one_of(now)
                 };
                 let missed = removed
                     .all
@@ -186,6 +190,26 @@ impl Cycle<'_> {
                 refused.flat_map(|it| it.reports).collect()
             }
         })
+    }
+
+    /// Returns the lines of the overrides that a cleanup has removed with a warning, unless that is long ago.
+    fn recently_lost_by(
+        &mut self,
+        target: &TargetConfig,
+        cleanup: &mut Remembered,
+    ) -> Result<Vec<String>, CycleError> {
+        if self.request.started_at >= cleanup.time + DROPPED_TIME {
+            return Ok(Vec::new());
+        }
+        if cleanup.lost.is_none() {
+            let at_the_time = (target, Index::Earlier);
+            let removed = self.git.at_site(at_the_time, &cleanup.commit, |site, _| {
+                cleanup.diff.removed_overrides(site)
+            })?;
+            let lost = removed.into_iter().flatten().filter(is_loss);
+            cleanup.lost = Some(lost.map(|it| it.line).collect());
+        }
+        Ok(cleanup.lost.clone().unwrap_or_default())
     }
 
     /// Renders the overrides of a cleanup again if one of their inputs has changed.
@@ -282,6 +306,7 @@ impl Cycle<'_> {
                     diff: self.diff_of(&commit)?,
                     cause: cause.to_owned(),
                     time: header.time_ms,
+                    lost: None,
                     removed: None,
                     commit,
                 });
