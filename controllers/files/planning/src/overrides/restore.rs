@@ -7,7 +7,7 @@ use model::overrides::{Override, OverrideState};
 use model::{FileTree, ReadError, RepoPath};
 
 use super::cleanup::{Cleanup, changes_only_their_fields, is_verified, without};
-use super::deployment::keys_of;
+use super::deployment::{Key, keys_of};
 use super::removal::Contents;
 use super::survey::{Found, examine};
 use super::{Site, inverse};
@@ -103,9 +103,9 @@ impl CleanupDiff {
             })
         };
         let (due, overtaken): (Vec<_>, Vec<_>) = back.into_iter().partition(applies_again);
-        let Some(first) = due.first() else {
+        if due.is_empty() {
             return Ok(Restoration::Needless);
-        };
+        }
         if !overtaken.is_empty() {
             let overtaken = Vec::from_iter(&overtaken);
             match site.with_files(&files, |site| without(site, &overtaken))? {
@@ -115,25 +115,52 @@ impl CleanupDiff {
         }
         files.retain(|file, content| content.is_some() || site.tree.files.get(file).is_some());
 
-        let (tip, recorded) = (site.tree, files_with_record(&files));
-        let deployment = site.with_files(&files, |site| {
-            let Some(deployment) = site.deployment(&first.key, &recorded)? else {
-                return Ok(None);
-            };
-            let (tree, due) = (site.tree, Vec::from_iter(&due));
-            let is_exact = site.with_cache(|_, cache| {
-                changes_only_their_fields(&deployment, [tree, tip], (&due, &recorded), cache)
-            })?;
-            Ok(is_exact.then_some(deployment))
-        })?;
-        Ok(match deployment {
-            Some(it) if is_verified(site, &it, &files)? => Restoration::Planned(Cleanup {
+        // One release can end the overrides of several deployments.
+        let mut by_key: BTreeMap<&Key, Vec<&Found>> = BTreeMap::new();
+        for found in &due {
+            by_key.entry(&found.key).or_default().push(found);
+        }
+        let mut unproven = BTreeSet::new();
+        for (file, content) in &files {
+            let is_changed = site.tree.utf8_text(file)?.map(String::into_bytes) != *content;
+            unproven.extend(is_changed.then_some(file));
+        }
+        for (key, found) in by_key {
+            let mut own = files.clone();
+            own.retain(|file, _| found.iter().any(|it| it.inputs.contains(file)));
+            if !is_proven(site, (key, &found), &own)? {
+                return Ok(impossible());
+            }
+            unproven.retain(|file| !own.contains_key(*file));
+        }
+        Ok(match unproven.is_empty() {
+            true => Restoration::Planned(Cleanup {
                 files,
                 overrides: due,
             }),
-            _ => impossible(),
+            false => impossible(),
         })
     }
+}
+
+/// Whether some files bring back the overrides of one deployment, and change nothing else.
+fn is_proven(
+    site: &mut Site<'_, '_>,
+    (key, due): (&Key, &[&Found]),
+    files: &Contents,
+) -> Result<bool, ReadError> {
+    let (tip, recorded) = (site.tree, files_with_record(files));
+    let deployment = site.with_files(files, |site| {
+        let Some(deployment) = site.deployment(key, &recorded)? else {
+            return Ok(None);
+        };
+        let tree = site.tree;
+        let is_exact = site.with_cache(|_, cache| {
+            changes_only_their_fields(&deployment, [tree, tip], (due, &recorded), cache)
+        })?;
+        Ok(is_exact.then_some(deployment))
+    })?;
+    deployment.map_or(Ok(false), |it| is_verified(site, &it, files))
 }
 
 impl Found {

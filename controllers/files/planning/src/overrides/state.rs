@@ -145,11 +145,15 @@ impl Judge<'_, '_> {
         // The copy of a list is the fix itself, and no item around it.
         let is_copy = |it: &Effect| is_list(it) && marks.name(place) == it.setting();
         Ok(if changed.is_empty() {
-            Verdict {
-                breaks_reference: self
-                    .trial
-                    .breaks_reference((place, &recorded), self.cache)?,
-                ..Verdict::new(place, OverrideState::Needed, recorded)
+            match self
+                .trial
+                .breaks_reference((place, &recorded), self.cache)?
+            {
+                true => Verdict {
+                    breaks_reference: true,
+                    ..Verdict::new(place, OverrideState::Stale, recorded)
+                },
+                false => Verdict::new(place, OverrideState::Needed, recorded),
             }
         } else if changed.iter().all(brings_back) {
             Verdict {

@@ -7,7 +7,7 @@ use kustomize::{Cache, PatchMode};
 use model::overrides::OverrideState::{Lapsed, Needed, Stale};
 use serde_json::json;
 
-use super::super::{Found, Restoration};
+use super::super::Found;
 use super::overlays::{BASE, WEB, overlay};
 use super::{OVERLAY, RESOURCES, Repository};
 
@@ -78,7 +78,10 @@ fn a_last_variable_is_reported_once_the_base_refers_to_it() {
     assert!(!repository.found()[0].reports[0].is_in_the_way());
 
     let url = "        - {name: URL, value: 'db/$(POOL)'}\n";
-    repository.release(BASE, pool, &[pool, url].concat());
+    assert_eq!(
+        repository.release(BASE, pool, &[pool, url].concat()),
+        [Stale]
+    );
     let report = repository.found().remove(0).reports.remove(0);
     assert!(
         report.is_in_the_way() && report.message().contains("$(NAME)"),
@@ -139,17 +142,40 @@ fn a_fix_returns_with_either_side_of_a_conflicting_revert() {
             false => repository.push(OVERLAY, "newTag: 1.5.0", "newTag: 1.4.0"),
         }
 
-        let now = repository.found();
-        let restoration = repository.at_site(|site, _| diff.restore(site, &earlier, &now).unwrap());
-        let Restoration::Planned(plan) = restoration else {
-            panic!("{restoration:?} for {}", repository.own_files());
-        };
-        for (file, content) in &plan.files {
-            repository.write(file, content.as_deref());
-        }
+        repository.restore(&diff, &earlier);
         assert_eq!(repository.text(OVERLAY), fixed);
         assert_renders_as_live(&repository);
     }
+}
+
+#[test]
+fn the_revert_of_one_release_restores_the_fixes_of_two_deployments() {
+    let mut repository = overlay();
+    let second = "second/kustomization.yaml";
+    repository.put(second, &format!("namespace: second\n{RESOURCES}"));
+    let builds = &mut repository.policy.sharing.as_mut().unwrap().builds;
+    let owner = model::ApplierOwner::Flux {
+        namespace: "flux-system".to_owned(),
+        name: "second".to_owned(),
+    };
+    builds.push(model::ApplierBuild::new(
+        owner,
+        model::FolderPath::new("second").unwrap(),
+    ));
+    repository.fix("web:1.0", "web:1.1");
+    repository.live = WEB.replace("namespace: shop", "namespace: second");
+    repository.fix("web:1.0", "web:1.2");
+    let (fixed, earlier) = (
+        [OVERLAY, second].map(|it| repository.text(it)),
+        repository.found(),
+    );
+
+    repository.push(BASE, "web:1.0", "web:2.0");
+    let diff = repository.clean_up_since(&earlier);
+    assert_eq!(diff.0.len(), 2);
+    repository.push(BASE, "web:2.0", "web:1.0");
+    repository.restore(&diff, &earlier);
+    assert_eq!([OVERLAY, second].map(|it| repository.text(it)), fixed);
 }
 
 #[test]

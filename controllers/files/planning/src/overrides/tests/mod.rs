@@ -21,7 +21,7 @@ use model::{
 };
 use serde_json::{Value, json};
 
-use super::{Cause, CleanupDiff, Found, Site, Survey, clean_up};
+use super::{Cause, CleanupDiff, Found, Restoration, Site, Survey, clean_up};
 use crate::{Helm, Planner};
 
 const OVERLAY: &str = "production/kustomization.yaml";
@@ -261,6 +261,19 @@ impl Repository {
             diff.0.insert(path.clone(), [before, after]);
         }
         diff
+    }
+
+    /// Undoes a cleanup. `earlier` are the overrides before its cause.
+    #[track_caller]
+    fn restore(&mut self, diff: &CleanupDiff, earlier: &[Found]) {
+        let now = self.found();
+        let restoration = self.at_site(|site, _| diff.restore(site, earlier, &now).unwrap());
+        let Restoration::Planned(plan) = restoration else {
+            panic!("{restoration:?} for {}", self.own_files());
+        };
+        for (file, content) in &plan.files {
+            self.write(file, content.as_deref());
+        }
     }
 
     #[track_caller]
