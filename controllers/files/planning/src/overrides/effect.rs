@@ -88,6 +88,15 @@ impl Effect {
         Some((&self.path[..=at], self.path.get(at + 1)?.name()))
     }
 
+    /// Whether it is about a whole list item. Helm values often have the variables in a map.
+    pub(super) fn is_item(&self) -> bool {
+        match (&self.path[..], self.subject) {
+            ([.., Segment::Item(_)], _) => true,
+            ([.., parent, _], Subject::Release(_)) => parent.name() == "env",
+            _ => false,
+        }
+    }
+
     /// Returns it as it is if the value below the override is the same.
     pub(super) fn hiding_itself(self) -> Self {
         Self {
@@ -175,7 +184,7 @@ impl Comparison<'_> {
             }
             (Some(Value::Array(one)), Some(Value::Array(other)))
                 if !self.is_release()
-                    && has_distinct_names(other)
+                    && (has_distinct_names(other) || self.is_env())
                     && one.iter().all(|it| it["name"].is_string()) =>
             {
                 let (whole, start) = (Rc::new(self.effect(with, without)), self.found.len());
@@ -220,6 +229,11 @@ impl Comparison<'_> {
         self.compare(with, without);
         self.path.pop();
         self.steps.pop();
+    }
+
+    /// Of two variables with one name, the last counts.
+    fn is_env(&self) -> bool {
+        self.path.last().is_some_and(|it| it.name() == "env")
     }
 
     fn is_release(&self) -> bool {

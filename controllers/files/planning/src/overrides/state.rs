@@ -6,7 +6,7 @@ use kustomize::{Cache, lapsing};
 use model::overrides::OverrideState;
 use model::{ReadError, RepoPath};
 
-use super::effect::{Effect, Segment};
+use super::effect::Effect;
 use super::marks::{Marks, Place};
 use super::new_version::{NewVersion, Origin};
 use super::record::Record;
@@ -139,9 +139,7 @@ impl Judge<'_, '_> {
         let (recorded, changed): (Vec<_>, Vec<_>) =
             effects.into_iter().partition(|it| record.has(it));
         let is_list = |it: &Effect| it.value.as_ref().is_some_and(serde_json::Value::is_array);
-        let brings_back = |it: &Effect| {
-            it.hidden.is_none() && (is_list(it) || matches!(it.path.last(), Some(Segment::Item(_))))
-        };
+        let brings_back = |it: &Effect| it.hidden.is_none() && (is_list(it) || it.is_item());
         // The copy of a list is the fix itself, and no item around it.
         let is_copy = |it: &Effect| is_list(it) && marks.name(place) == it.setting();
         Ok(if changed.is_empty() {
@@ -295,9 +293,18 @@ impl Judge<'_, '_> {
         let names = marks
             .places()
             .filter(|it| marks.keeps_order(*it) && marks.is_own(*it));
-        let mut verdicts = Vec::new();
-        for place in names.filter(is_dropped) {
-            let effects = self.trial.effects(place, self.cache)?.unwrap_or_default();
+        let (dropped, mut verdicts) = (Vec::from_iter(names.filter(is_dropped)), Vec::new());
+        for &place in &dropped {
+            // An object can have two patches, and each alone would bring the container back.
+            let mut all = dropped.clone();
+            all.retain(|it| {
+                marks.name(*it) == marks.name(place) && marks.have_same_object(*it, place)
+            });
+            let files = Removal::new(marks, &all, &self.trial.gone).contents();
+            let effects = self
+                .trial
+                .compared_with(&files, self.cache)?
+                .unwrap_or_default();
             if !effects.is_empty() {
                 verdicts.push(Verdict::breaking(place, effects));
             }

@@ -58,12 +58,13 @@ fn real_kustomize_and_helm_agree() -> Result<()> {
 }
 
 #[test]
-fn the_histories_that_people_have_found_keep_the_rules() -> Result<()> {
+fn the_histories_that_have_failed_keep_the_rules() -> Result<()> {
     let of = |workload, setting| Field::new(workload, "app", setting);
     let (image, pool) = (of(WEB, Setting::Image), of(WEB, Setting::Variable("POOL")));
     let fix = |field: &Field, number| Step::Fix(field.clone(), number);
     let set = |field: &Field, number| Step::Commit(Commit::Set(field.clone(), number));
     let layout = Layout::new;
+    let [trace, zone] = ["ZZ_TRACE", "ZONE"].map(|it| of(WEB, Setting::Variable(it)));
 
     for (layout, steps) in [
         (
@@ -93,6 +94,29 @@ fn the_histories_that_people_have_found_keep_the_rules() -> Result<()> {
         (
             layout(Route::Overlay, true),
             vec![fix(&of(WEB, Setting::Memory), 5), set(&image, 6)],
+        ),
+        (
+            layout(Route::Overlay, true),
+            vec![
+                fix(&trace, 6),
+                set(&trace, 1),
+                fix(&zone, 5),
+                Step::Revert(0),
+            ],
+        ),
+        (
+            layout(Route::HelmRelease, false),
+            vec![set(&trace, 5), fix(&trace, 1), Step::Revert(0)],
+        ),
+        (
+            layout(Route::Applier, false),
+            vec![
+                fix(&pool, 2),
+                set(&pool, 2),
+                fix(&image, 3),
+                Step::Revert(0),
+                Step::Commit(Commit::DropSidecar(WEB)),
+            ],
         ),
     ] {
         without_excuses(layout, &steps)?;
