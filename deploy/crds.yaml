@@ -1457,6 +1457,30 @@ spec:
                     maxItems: 16
                     minItems: 1
                     type: array
+                  generatedFiles:
+                    description: The files that a tool writes from another file. No commit changes only such a file. init finds them in the history; give a file -linguist-generated in .gitattributes if people edit it.
+                    items:
+                      description: A file that a tool writes from another one.
+                      properties:
+                        editSource:
+                          description: Lets an edit change a line in both files, if the source has that line once and the new value has only letters, digits and ._:/@+-. Whoever may edit the objects then changes a file that a pipeline runs.
+                          type: boolean
+                        path:
+                          description: Its path from the top of the repository.
+                          maxLength: 1024
+                          pattern: ^(\.?[^/.\\\x00-\x1f][^/\\\x00-\x1f]*/)*\.?[^/.\\\x00-\x1f][^/\\\x00-\x1f]*$
+                          type: string
+                        source:
+                          description: The path of the file that people edit instead.
+                          maxLength: 1024
+                          pattern: ^(\.?[^/.\\\x00-\x1f][^/\\\x00-\x1f]*/)*\.?[^/.\\\x00-\x1f][^/\\\x00-\x1f]*$
+                          type: string
+                      required:
+                      - path
+                      - source
+                      type: object
+                    maxItems: 1000
+                    type: array
                   kubeProviderRef:
                     description: The KubeProvider of the management cluster in which they run. Its allowedGitTargets must grant their namespaces. Defaults to the source cluster.
                     properties:
@@ -1488,6 +1512,14 @@ spec:
                     - Basic
                     - All
                     type: string
+                  separateBranches:
+                    description: The other branches of the repository that get no merges from this one. What an applier deploys from one of them does not count as a reader of this branch's files. init finds them in the history.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
                   sharedWith:
                     description: The other roots that may change along with this cluster, each by its directory, its document or its values file in the repository. A directory also names every root below it. Without an entry, a file that another root reads is not written.
                     items:
@@ -1514,6 +1546,9 @@ spec:
                         maxItems: 256
                         minItems: 1
                         type: array
+                      versions:
+                        description: 'Includes some fields of the Applications and OCIRepositories that appliers leaves out: versions, images, and the Helm values that Git already sets.'
+                        type: boolean
                     type: object
                 required:
                 - roots

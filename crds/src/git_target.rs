@@ -22,7 +22,7 @@ mod helm;
 mod keep_live;
 mod status;
 
-pub use appliers::{Appliers, InventoryWatch, Routes};
+pub use appliers::{Appliers, GeneratedFile, InventoryWatch, Routes};
 pub use exclude::Exclusion;
 pub use helm::{Helm, HelmValues, PlainRelease, SideEffects};
 pub use keep_live::{Hold, KeepLive};

@@ -1,6 +1,6 @@
 //! Says how far each application is covered, in the same words for `init` and `status`. Pure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use applier_api::coverage::{Gap, OptIn};
 use crds::git_target::UncoveredObjects;
@@ -11,6 +11,8 @@ use crate::commands::own_name;
 
 /// How many applications are named below one remedy.
 const MAX_NAMED: usize = 5;
+/// How many written samples are listed with their lines. All are counted.
+const MAX_SAMPLES: usize = 20;
 
 /// How many of an application's objects have their edits written.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
@@ -21,8 +23,30 @@ pub(crate) enum Extent {
     None,
 }
 
+/// What a new image tag of one workload would lead to.
+#[derive(Clone)]
+pub(crate) enum Sample {
+    Written {
+        workload: String,
+        /// Each changed file, with its line.
+        places: Vec<String>,
+        is_override: bool,
+    },
+    Refused(String),
+    NotTried(String),
+}
+
+/// The parts of a listing, in their order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Section {
+    Covered,
+    NotTried,
+    PartlyCovered,
+    NotCovered,
+}
+
 /// One application.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Entry {
     pub(crate) name: String,
     pub(crate) folder: Option<String>,
@@ -31,6 +55,8 @@ pub(crate) struct Entry {
     pub(crate) problem: Option<String>,
     pub(crate) objects: usize,
     pub(crate) uncovered: Vec<UncoveredObjects>,
+    /// Only `init` has them.
+    pub(crate) samples: Vec<Sample>,
 }
 
 impl Extent {
@@ -98,7 +124,42 @@ impl Entry {
             ));
         }
         causes.extend(self.problem.clone().map(|problem| (problem, None)));
+
+        let of_samples = self.samples.iter().filter_map(|sample| match sample {
+            Sample::Written { .. } => None,
+            Sample::Refused(reason) => Some(format!("a new tag is refused: {reason}")),
+            Sample::NotTried(reason) => Some(format!("not tried: {reason}")),
+        });
+        causes.extend(
+            BTreeSet::from_iter(of_samples)
+                .into_iter()
+                .map(|cause| (cause, None)),
+        );
         causes
+    }
+
+    fn section(&self) -> Section {
+        let has = |is_it: fn(&Sample) -> bool| self.samples.iter().any(is_it);
+        match self.extent_in_text() {
+            Extent::None => Section::NotCovered,
+            Extent::Partial => Section::PartlyCovered,
+            Extent::Full if has(|it| matches!(it, Sample::Refused(_))) => Section::PartlyCovered,
+            Extent::Full if has(|it| matches!(it, Sample::NotTried(_))) => Section::NotTried,
+            Extent::Full => Section::Covered,
+        }
+    }
+
+    fn line(&self) -> String {
+        let folder = self
+            .folder
+            .as_ref()
+            .map(|folder| format!(" ({folder})"))
+            .unwrap_or_default();
+        let share = self
+            .share()
+            .map(|share| format!(": {share}"))
+            .unwrap_or_default();
+        format!("  {}{folder}{share}", self.name)
     }
 }
 
@@ -155,36 +216,76 @@ pub(crate) fn causes(entries: &[Entry]) -> Vec<String> {
     paragraphs.collect()
 }
 
-/// Lists every application, and then the causes.
+/// Counts the samples by their result.
+fn count_samples(entries: &[Entry]) -> Option<String> {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for sample in entries.iter().flat_map(|it| &it.samples) {
+        *counts
+            .entry(match sample {
+                Sample::Written {
+                    is_override: false, ..
+                } => (0, "would change a line"),
+                Sample::Written {
+                    is_override: true, ..
+                } => (1, "would add an override"),
+                Sample::Refused(_) => (2, "would be refused"),
+                Sample::NotTried(_) => (3, "not tried"),
+            })
+            .or_default() += 1;
+    }
+
+    let counts = Vec::from_iter(
+        counts
+            .iter()
+            .map(|((_, words), count)| format!("{count} {words}")),
+    );
+    (!counts.is_empty()).then(|| {
+        format!(
+            "A new image tag, for one workload of each application or release: {}.",
+            counts.join(", ")
+        )
+    })
+}
+
+/// Lists every application with the lines that its samples change, and then the causes.
 pub(crate) fn listing(entries: &[Entry]) -> Vec<String> {
-    let mut lines = Vec::new();
-    for (extent, title) in [
+    let (mut lines, mut room) = (Vec::new(), MAX_SAMPLES);
+    for (section, title) in [
         (
-            Extent::Full,
+            Section::Covered,
             "Covered, with future applications below the same roots:",
         ),
-        (Extent::Partial, "Partly covered:"),
-        (Extent::None, "Not covered:"),
+        (Section::NotTried, "Watched, but not tried:"),
+        (Section::PartlyCovered, "Partly covered:"),
+        (Section::NotCovered, "Not covered:"),
     ] {
         let mut entries = entries
             .iter()
-            .filter(|entry| entry.extent_in_text() == extent)
+            .filter(|entry| entry.section() == section)
             .peekable();
         lines.extend(entries.peek().map(|_| title.to_owned()));
-        lines.extend(entries.map(|entry| {
-            let folder = entry
-                .folder
-                .as_ref()
-                .map(|folder| format!(" ({folder})"))
-                .unwrap_or_default();
-            let share = entry
-                .share()
-                .map(|share| format!(": {share}"))
-                .unwrap_or_default();
-            format!("  {}{folder}{share}", entry.name)
-        }));
+
+        for entry in entries {
+            lines.push(entry.line());
+            for sample in &entry.samples {
+                if let (
+                    Sample::Written {
+                        workload, places, ..
+                    },
+                    1..,
+                ) = (sample, room)
+                {
+                    lines.push(format!(
+                        "    a new tag of {workload}: {}",
+                        places.join("; ")
+                    ));
+                    room -= 1;
+                }
+            }
+        }
     }
 
+    lines.extend(count_samples(entries));
     let causes = causes(entries);
     lines.extend((!causes.is_empty()).then(|| "Why:".to_owned()));
     lines.extend(causes);

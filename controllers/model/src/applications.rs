@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::live_appliers::LiveAppliers;
-use crate::{ApplierBuild, ApplierOwner, FolderPath, RepoPath, ResourceId, TargetKey};
+use crate::{ApplierBuild, ApplierOwner, FolderPath, RepoPath, ResourceId, TargetKey, TypeId};
 
 /// The applications below the roots of one target.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +30,12 @@ pub struct Applications {
     /// The listed appliers that are not covered, and their HelmReleases.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub uncovered: BTreeSet<ApplierOwner>,
+    /// The covered appliers, each with the namespace of its own object.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub covered: BTreeSet<(ApplierOwner, String)>,
+    /// The types of which only versions, images and existing Helm values are written.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub versions_only: BTreeSet<TypeId>,
     /// The folders of other targets, which are never written.
     pub held: Vec<FolderPath>,
     /// The builds of the live appliers that deploy files of the branch elsewhere, or are not covered.

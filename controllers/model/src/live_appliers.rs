@@ -21,6 +21,14 @@ pub struct LiveAppliers {
     /// The applier that has deployed each applier and HelmRelease, itself or through a set.
     #[serde(skip)]
     pub parent_of: BTreeMap<ApplierOwner, ApplierOwner>,
+    /// The Applications of each ApplicationSet, by its name, if all of them are among these appliers.
+    #[serde(skip)]
+    pub generated_by: BTreeMap<String, Vec<ApplierOwner>>,
+    /// The variable sources of the Kustomizations that deploy something else than the branch. `None` may be any.
+    #[serde(skip)]
+    pub foreign_variable_sources: BTreeSet<Option<String>>,
+    #[serde(default)]
+    pub layout: RepositoryLayout,
     /// Whether all appliers were listed, as opposed to those of one folder.
     pub is_complete: bool,
     /// The value of `spec.appliers.sharedWith`.
@@ -28,6 +36,23 @@ pub struct LiveAppliers {
     /// Whether `spec.appliers.routes` is `All`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub takes_all_routes: bool,
+}
+
+/// What the history of a repository shows, and its newest commit does not. `init` stores that in the target.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RepositoryLayout {
+    pub generated_files: Vec<GeneratedFile>,
+    /// The branches that get no merges from the target's.
+    pub separate_branches: BTreeSet<String>,
+}
+
+/// A file that a tool writes from another one.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GeneratedFile {
+    pub path: RepoPath,
+    pub source: RepoPath,
+    /// Whether an administrator lets an edit change a line of both.
+    pub edits_source: bool,
 }
 
 /// What an Application with a chart reads from the branch.

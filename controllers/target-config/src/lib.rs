@@ -8,6 +8,7 @@ use crds::GitTarget;
 use crds::git_target::PruneMode;
 use manifests::Placement;
 use model::Sensitivity;
+use model::live_appliers::{GeneratedFile, RepositoryLayout};
 
 pub use helm::helm;
 
@@ -45,8 +46,14 @@ pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
         return Err(problems);
     }
     let created = target.metadata.creation_timestamp.as_ref();
+    let watch = target
+        .spec
+        .appliers
+        .as_ref()
+        .and_then(|it| it.watch.as_ref());
     Ok(model::Capture {
         is_for_pull: false,
+        edits_applications: watch.is_some_and(|it| it.versions == Some(true)),
         withholds_passwords: target.spec.passwords == Some(crds::git_target::Passwords::Withhold),
         edits_only: target.spec.capture == Some(crds::git_target::Capture::Edits),
         since: created.and_then(|it| u64::try_from(it.0.as_millisecond()).ok()),
@@ -54,6 +61,26 @@ pub fn capture(target: &GitTarget) -> Result<model::Capture, Vec<String>> {
         exclude,
         helm,
     })
+}
+
+/// Returns what `spec.appliers` says about the repository. The CRD's schema admits only valid paths.
+pub fn layout(appliers: &crds::git_target::Appliers) -> RepositoryLayout {
+    let generated = appliers.generated_files.iter().flatten().filter_map(|it| {
+        Some(GeneratedFile {
+            path: model::RepoPath::new(it.path.as_str()).ok()?,
+            source: model::RepoPath::new(it.source.as_str()).ok()?,
+            edits_source: it.edit_source == Some(true),
+        })
+    });
+    RepositoryLayout {
+        generated_files: generated.collect(),
+        separate_branches: appliers
+            .separate_branches
+            .iter()
+            .flatten()
+            .cloned()
+            .collect(),
+    }
 }
 
 /// Reads what may be written in a kustomize folder.

@@ -40,6 +40,16 @@ pub struct Appliers {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256), inner(length(min = 1, max = 1024)))]
     pub shared_with: Option<Vec<String>>,
+    /// The other branches of the repository that get no merges from this one. What an applier deploys from one of them
+    /// does not count as a reader of this branch's files. init finds them in the history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256), inner(length(min = 1, max = 255)))]
+    pub separate_branches: Option<Vec<String>>,
+    /// The files that a tool writes from another file. No commit changes only such a file. init finds them in the
+    /// history; give a file -linguist-generated in .gitattributes if people edit it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1000))]
+    pub generated_files: Option<Vec<GeneratedFile>>,
     /// Where an edit may be written. Defaults to Basic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub routes: Option<Routes>,
@@ -47,6 +57,26 @@ pub struct Appliers {
     /// edits, and never make an empty commit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_saves: Option<bool>,
+}
+
+/// A path from the top of the repository, none of whose parts is empty, `.` or `..`.
+const FILE_PATH: &str =
+    r"^(\.?[^/.\\\x00-\x1f][^/\\\x00-\x1f]*/)*\.?[^/.\\\x00-\x1f][^/\\\x00-\x1f]*$";
+
+/// A file that a tool writes from another one.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct GeneratedFile {
+    /// Its path from the top of the repository.
+    #[schemars(length(max = 1024), pattern(FILE_PATH))]
+    pub path: String,
+    /// The path of the file that people edit instead.
+    #[schemars(length(max = 1024), pattern(FILE_PATH))]
+    pub source: String,
+    /// Lets an edit change a line in both files, if the source has that line once and the new value has only letters,
+    /// digits and ._:/@+-. Whoever may edit the objects then changes a file that a pipeline runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub edit_source: Option<bool>,
 }
 
 /// Which kinds of the appliers' inventories are watched without a rule.
@@ -63,6 +93,10 @@ pub struct InventoryWatch {
     /// Includes the cluster-scoped kinds that the KubeProvider grants in clusterResources.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_scoped: Option<bool>,
+    /// Includes some fields of the Applications and OCIRepositories that appliers leaves out: versions, images, and the
+    /// Helm values that Git already sets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub versions: Option<bool>,
     /// Includes Kustomizations with their sources, Applications, ApplicationSets and AppProjects. Whoever may edit
     /// or create one can then change what is deployed for good.
     #[serde(default, skip_serializing_if = "Option::is_none")]

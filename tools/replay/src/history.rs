@@ -5,11 +5,17 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
+use deployed::history::Evidence;
+use deployed::{Index, OwnSources};
 use model::{CommitId, RepoPath};
+use toolchain::{Tool, Tools};
 
 use crate::tree::Tree;
+
+const REMOTE_BRANCHES: &str = "refs/remotes/origin/";
 
 /// A commit with a parent.
 pub(crate) struct Commit {
@@ -117,6 +123,31 @@ impl<'a> History<'a> {
 
         (self.listing, self.tree) = (listing, Rc::new(tree));
         Ok(Rc::clone(&self.tree))
+    }
+
+    /// Reads the history up to a commit as `init` does. Only Git gives the appliers.
+    pub(crate) fn evidence(&mut self, commit: &CommitId, sources: &OwnSources) -> Result<Evidence> {
+        let files = self.tree(commit)?;
+        let tree = files.as_file_tree();
+        let mut program = helm_runner::Runner::new(helm_runner::Settings {
+            program: Some(Tools::ensure(&[Tool::Helm])?.path(Tool::Helm)?.to_owned()),
+            ..helm_runner::Settings::default()
+        });
+        let mut charts = helm::ParentCharts(&mut program);
+        let readers =
+            Index::default().readers(tree, &Arc::default(), sources, Some(&mut charts))?;
+
+        let has_remote = !self
+            .output(&["for-each-ref", "--count=1", REMOTE_BRANCHES])?
+            .is_empty();
+        let branches = if has_remote {
+            REMOTE_BRANCHES
+        } else {
+            "refs/heads/"
+        };
+        let git = |arguments: &[&str]| self.output(arguments).map_err(|it| it.to_string());
+        Evidence::read(&git, (commit.as_str(), Some(branches)), tree, &readers)
+            .map_err(anyhow::Error::msg)
     }
 
     fn replaced(&self, bytes: Vec<u8>) -> Vec<u8> {

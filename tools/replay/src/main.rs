@@ -73,6 +73,9 @@ struct Arguments {
     /// Replay no edit, and compare the product's render of each applier with that of the real programs.
     #[arg(long, conflicts_with = "diff")]
     chains: bool,
+    /// Replay no edit, and only print the generated files and the separate branches that the history shows.
+    #[arg(long, conflicts_with_all = ["diff", "chains"])]
+    evidence: bool,
     /// Also write the product's render to this file, as a JSON list. It may have the repository's Secrets.
     #[arg(long, value_name = "FILE", requires = "chains")]
     objects: Option<PathBuf>,
@@ -97,6 +100,17 @@ fn run(arguments: &Arguments) -> Result<()> {
     };
     let branch = arguments.branch.clone();
     let origin = Origin::new(&url, &branch.map_or_else(|| history.branch(), Ok)?)?;
+    let evidence = history.evidence(&newest.id, &origin.sources())?;
+    for finding in &evidence.generated {
+        println!("Generated: {finding}");
+    }
+    for branch in &evidence.separate_branches {
+        println!("Separate branch: {branch}");
+    }
+    if arguments.evidence {
+        return Ok(());
+    }
+
     let renderer = Renderer::new(arguments.cache.as_deref())?;
     let roots = match arguments.root.is_empty() {
         true => roots::discover(&renderer, &origin, &tree)?,
@@ -112,7 +126,7 @@ fn run(arguments: &Arguments) -> Result<()> {
         roots: &roots,
         groups: &arguments.shared_with,
         options: arguments.options,
-        operator: Operator::new(&origin, arguments.options)?,
+        operator: Operator::new(&origin, arguments.options, evidence.layout())?,
         last: Vec::new(),
     };
     if arguments.chains {

@@ -5,18 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use applier_api::census::{Census, Deployed, Name};
 use applier_api::cluster_names::unknown_destination;
 use applier_api::coverage::{ClusterNames, Coverage, Roots, Row, Rules, Watches};
-use crds::git_target::{InventoryWatch, Routes, UncoveredObjects};
-use deployed::{Index, OwnSources, Source};
+use crds::git_target::{GeneratedFile, InventoryWatch, Routes, UncoveredObjects};
+use deployed::{Index, OwnSources, Readers, Source};
 use manifests::folder::{Folder, Joining, TypeCatalog, Usage};
 use model::applications::Applications;
-use model::{FileTree, FolderPath, Namespace, ObjectName, ReadError, ResourceId, TypeId};
+use model::live_appliers::RepositoryLayout;
+use model::{FileTree, FolderPath, Namespace, ObjectName, ReadError, RepoPath, ResourceId, TypeId};
 use serde_json::{Value, json};
 
 use super::folder::{Options, Target, base_spec, default_types, has_tokens, set_encryption};
+use super::history;
 use super::releases::{Releases, note_helm};
 use super::rules::{Watched, secrets};
 use super::script::Script;
 use crate::Problem;
+use crate::checkout::Checkout;
 use crate::coverage::{Entry, listing};
 use crate::disk::unread;
 use crate::objects::is_never_mirrored;
@@ -36,6 +39,8 @@ pub(super) struct Survey<'a> {
     pub(super) is_own_source: &'a (dyn Fn(&Source) -> bool + Sync),
     /// The same for the sources that documents name.
     pub(super) sources: &'a OwnSources,
+    pub(super) checkout: &'a Checkout,
+    pub(super) index: &'a Index,
 }
 
 /// What `init` adds to its options for such a target.
@@ -53,6 +58,9 @@ pub(super) struct Choices {
     pub(super) shared_with: Vec<String>,
     /// Those of the existing target.
     pub(super) stored_shared_with: Vec<String>,
+    /// The values of `--edit-source`.
+    pub(super) edited_sources: Vec<(RepoPath, Option<RepoPath>)>,
+    pub(super) stored_generated_files: Vec<GeneratedFile>,
     pub(super) takes_all_routes: bool,
     /// Whether nobody reads the roots before they take effect.
     pub(super) is_applied: bool,
@@ -120,13 +128,14 @@ impl Survey<'_> {
     /// Calls `ask` with the rules of a target that has these roots.
     fn with_rules<T>(
         &self,
-        roots: &[String],
+        (roots, layout): (&[String], &RepositoryLayout),
         choices: &Choices,
         edits_helm_values: bool,
         ask: impl FnOnce(&Rules<'_>) -> Result<T, ReadError>,
     ) -> Result<T, Problem> {
         let rules = Rules {
             roots,
+            layout,
             cluster: self.cluster,
             folder: self.folder,
             held: &choices.held,
@@ -143,17 +152,29 @@ impl Survey<'_> {
 
     fn decide(
         &self,
-        roots: &[String],
+        settings: (&[String], &RepositoryLayout),
         choices: &Choices,
         edits_helm_values: bool,
         tree: FileTree<'_>,
-    ) -> Result<Coverage, Problem> {
+    ) -> Result<(Coverage, Readers), Problem> {
         // It downloads nothing, so a parent chart with a remote dependency stays unresolved.
         let mut program = helm_runner::Runner::new(helm_runner::Settings::default());
         let mut charts = helm::ParentCharts(&mut program);
-        self.with_rules(roots, choices, edits_helm_values, |rules| {
-            let helm = edits_helm_values.then_some(&mut charts as _);
-            Coverage::decide(self.census, rules, tree, &Index::default(), helm)
+        self.with_rules(settings, choices, edits_helm_values, |rules| {
+            let coverage = Coverage::decide(
+                self.census,
+                rules,
+                tree,
+                self.index,
+                edits_helm_values.then_some(&mut charts as _),
+            )?;
+            let readers = self.index.readers(
+                tree,
+                &coverage.live,
+                self.sources,
+                edits_helm_values.then_some(&mut charts as _),
+            )?;
+            Ok((coverage, readers))
         })
     }
 
@@ -170,9 +191,12 @@ impl Survey<'_> {
             return Ok([known, choices.roots.clone()].concat());
         }
 
-        let roots = self.with_rules(&known, choices, false, |rules| {
-            Roots::find(self.census, rules, &choices.applier_namespaces, tree)
-        })?;
+        let roots = self.with_rules(
+            (&known, &RepositoryLayout::default()),
+            choices,
+            false,
+            |rules| Roots::find(self.census, rules, &choices.applier_namespaces, tree),
+        )?;
         for root in &roots.trusted {
             if !choices.applier_namespaces.contains(&root.namespace) {
                 script.note(&format!("{root} is a root, because an applier in the namespace of Flux or Argo CD deploys it."));
@@ -216,19 +240,34 @@ pub(super) fn target(
     options: Options,
     deployed: Option<&Releases<'_>>,
     script: &mut Script,
-) -> Result<Target, Problem> {
+) -> Result<(Target, Vec<Entry>), Problem> {
     let roots = survey.roots(choices, tree, script)?;
-    let coverage = survey.decide(&roots, choices, deployed.is_some(), tree)?;
+    let decide = |layout| survey.decide((&roots, &layout), choices, deployed.is_some(), tree);
+    let (mut coverage, mut readers) = decide(RepositoryLayout::default())?;
+    let evidence = history::read(survey.checkout, tree, &readers, script)?;
+    let generated = history::generated_files(
+        &evidence,
+        &choices.stored_generated_files,
+        &choices.edited_sources,
+        tree,
+    )?;
+    if evidence.layout() != RepositoryLayout::default() {
+        (coverage, readers) = decide(evidence.layout())?;
+    }
+
     let folder = index(&coverage, choices, tree, &options)?;
     if coverage.covered().next().is_none() {
         list(
-            survey,
-            &coverage,
-            &folder,
-            &Watched::new(),
-            &options.catalog,
+            &entries(
+                survey,
+                &coverage,
+                &folder,
+                &Watched::new(),
+                &options.catalog,
+            ),
             script,
         );
+        note_unresolved(&coverage, script);
         super::other_roots::note(&coverage, script);
         let mut lines = vec![script.text(), "no application can be covered".to_owned()];
         lines.extend(survey.census.denials.iter().cloned());
@@ -263,6 +302,7 @@ pub(super) fn target(
     if choices.takes_all_routes {
         spec["appliers"]["routes"] = json!(Routes::All);
     }
+    history::store(&evidence, &generated, &mut spec["appliers"]);
     base_spec(&mut spec, true, script);
     if !survey.cluster.names.is_empty() {
         spec["appliers"]["cluster"] = json!(survey.cluster.names);
@@ -321,26 +361,23 @@ pub(super) fn target(
             .map(|type_id| (namespace.clone(), type_id.clone()))
     });
     let watched = Watched::from_iter(watched);
-    // With --apply, the operator's own list follows.
+    let entries = entries(survey, &coverage, &folder, &watched, &options.catalog);
+    // With --apply, the operator's own findings follow.
     if !choices.is_applied {
-        list(
-            survey,
-            &coverage,
-            &folder,
-            &watched,
-            &options.catalog,
-            script,
-        );
+        note_unresolved(&coverage, script);
     }
 
+    history::note(&evidence, script);
+    super::other_roots::note_presumed(&coverage, &readers, tree, script).map_err(unread)?;
     super::other_roots::note(&coverage, script);
     script.note("Everybody who may edit an object of a covered application can change its file, and add documents beside it.");
     script.comment("Whoever may change a root can point it at any folder of the repository.");
-    Ok(Target {
+    let target = Target {
         namespace: options.provider_namespace,
         spec,
         watched,
-    })
+    };
+    Ok((target, entries))
 }
 
 /// Reads the files as the operator will.
@@ -364,11 +401,7 @@ fn index(
         is_owned: true,
         skips_other_files: true,
         accepts_charts: true,
-        applied: coverage
-            .rows
-            .iter()
-            .flat_map(|row| row.builds.clone())
-            .collect(),
+        applied: coverage.builds(),
         applications: Some(applications.into()),
         ..Usage::default()
     });
@@ -381,15 +414,14 @@ fn index(
     Ok(folder)
 }
 
-/// Says what the operator will cover, if it may render charts.
-fn list(
+/// Returns what the operator will cover, if it may render charts.
+fn entries(
     survey: &Survey<'_>,
     coverage: &Coverage,
     folder: &Folder,
     watched: &Watched,
     catalog: &TypeCatalog,
-    script: &mut Script,
-) {
+) -> Vec<Entry> {
     let watches = coverage.deployed().filter_map(|deployed| {
         let type_id = &catalog.find(&deployed.group, &deployed.kind)?.type_id;
         let mut scopes = [None, Namespace::new(deployed.namespace.as_str()).ok()].into_iter();
@@ -441,6 +473,7 @@ fn list(
             uncovered: gaps
                 .map(|(gap, count)| UncoveredObjects::new(gap.as_str(), count))
                 .collect(),
+            ..Entry::default()
         }
     };
     let templated = coverage.resource_sets.iter().map(|set| Entry {
@@ -448,13 +481,19 @@ fn list(
         problem: Some(Coverage::TEMPLATED.to_owned()),
         ..Entry::default()
     });
-    let entries = Vec::from_iter(coverage.rows.iter().map(entry).chain(templated));
-    for line in listing(&entries) {
+    coverage.rows.iter().map(entry).chain(templated).collect()
+}
+
+pub(super) fn list(entries: &[Entry], script: &mut Script) {
+    for line in listing(entries) {
         match line.starts_with([' ', '-']) {
             true => script.comment(&line),
             false => script.note(&line),
         }
     }
+}
+
+fn note_unresolved(coverage: &Coverage, script: &mut Script) {
     for note in &coverage.unresolved {
         script.note(&format!("Unresolved: {note}."));
     }

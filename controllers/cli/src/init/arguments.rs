@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use model::Namespace;
+use model::{Namespace, RepoPath};
 
 use super::configuration::{Reference, slug};
 use crate::cluster::ClusterFlags;
@@ -160,6 +160,11 @@ pub struct Arguments {
     #[arg(long, value_name = "ROOT", value_parser = path_in_repository, conflicts_with = "namespace")]
     #[arg(help_heading = "How edits are written")]
     pub(super) shared_with: Vec<String>,
+    /// Let an edit change a tag or a number both in a generated file and in its source, which a pipeline runs. SOURCE
+    /// defaults to the one that init finds in the history. May be repeated.
+    #[arg(long, value_name = "FILE[=SOURCE]", value_parser = generated_file, conflicts_with = "namespace")]
+    #[arg(help_heading = "How edits are written")]
+    pub(super) edit_source: Vec<(RepoPath, Option<RepoPath>)>,
     /// Also write an edit to what gives its applier its settings, such as a Kustomization's patches or a parent chart's
     /// values. That is the default for a new target. With --apply, this sets it for an existing target.
     #[arg(long, conflicts_with = "namespace")]
@@ -227,6 +232,14 @@ fn path_in_repository(text: &str) -> Result<String, String> {
         .filter(|_| !text.is_empty());
     path.map(|path| path.to_string())
         .ok_or_else(|| "write a path from the top of the repository".to_owned())
+}
+
+fn generated_file(text: &str) -> Result<(RepoPath, Option<RepoPath>), String> {
+    let path = |text| RepoPath::new(path_in_repository(text)?).map_err(|error| error.to_string());
+    match text.split_once('=') {
+        Some((file, source)) => Ok((path(file)?, Some(path(source)?))),
+        None => Ok((path(text)?, None)),
+    }
 }
 
 fn secret_name(text: &str) -> Result<String, String> {

@@ -4,6 +4,7 @@
 //! `configuration` and `rules` build the objects, and `setup` reads the cluster for the remaining steps. Those go into a `script`, or to `apply`,
 //! once `access` has tried the credential. For an existing `installation`, `update` turns the flags into patches,
 //! and `unmet` finds those that would have no effect. `safeguards` adds what a target for one folder lacks.
+//! `history` has what earlier commits show, and `dry_run` plans a new image tag for each application.
 
 mod access;
 mod applications;
@@ -16,9 +17,11 @@ mod collisions;
 mod configuration;
 mod credential;
 mod deploy_key;
+mod dry_run;
 mod export;
 mod folder;
 mod grants;
+mod history;
 mod installation;
 mod keep_live;
 mod objects;
@@ -50,6 +53,7 @@ use sops::Recipient;
 pub(crate) use self::arguments::Arguments;
 use self::configuration::{Configuration, Reference, repository_name, slug};
 pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
+use self::dry_run::DryRun;
 pub(crate) use self::folder::default_types;
 use self::installation::Installation;
 use self::safeguards::Missing;
@@ -63,7 +67,7 @@ use crate::{Exit, Problem, complain, print};
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
     let blank = Script::new(kubectl_flags(&arguments.cluster));
     let mut script = blank.clone();
-    let (cluster, mut configuration) = derive(arguments, &mut script)?;
+    let (cluster, mut configuration, dry_run) = derive(arguments, &mut script)?;
     let installation = Installation::read(&cluster, &configuration)?;
     if arguments.export {
         return export::print(arguments, &cluster, &configuration, installation.as_ref());
@@ -110,7 +114,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
 
     if arguments.apply {
         complain(&(script.text() + "\n"));
+        if existing.is_none() {
+            history::ask_for_sources(arguments, &mut configuration.target.spec);
+        }
+
         let run = apply::Run {
+            dry_run: dry_run.as_ref(),
             arguments,
             cluster: &cluster,
             configuration: &configuration,
@@ -122,14 +131,28 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
         return run.run(login, &blank);
     }
 
+    let objects = configuration.objects(setup.owner.as_ref());
+    if let Some(dry_run) = &dry_run {
+        let target = objects.iter().find(|it| it["kind"] == "GitTarget").cloned();
+        let target =
+            serde_json::from_value(target.unwrap_or_default()).map_err(anyhow::Error::new)?;
+        applications::list(
+            &dry_run.add_to(dry_run.entries.clone(), &cluster, &target),
+            &mut script,
+        );
+    }
+
     setup.print(&configuration, &mut script);
-    print(&documents(&configuration.objects(setup.owner.as_ref())))?;
+    print(&documents(&objects))?;
     complain(&script.text());
     Ok(Exit::Fine)
 }
 
 /// Reads the checkout and the cluster, and returns what a first run would create.
-fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Configuration), Problem> {
+fn derive(
+    arguments: &Arguments,
+    script: &mut Script,
+) -> Result<(Cluster, Configuration, Option<DryRun>), Problem> {
     let flags = &arguments.cluster;
     let expressions = rules::expressions(flags.selector.as_ref().map_or("", Selector::as_str))?;
     // Not parsed by clap, which would quote a private key that is given by mistake.
@@ -201,6 +224,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Config
         hub,
         applier_namespaces,
         cluster_name,
+        dry_run,
     } = scene.target(options, script)?;
     if arguments.shared {
         target.spec["kustomize"]["sharedFiles"] = "Edit".into();
@@ -231,7 +255,7 @@ fn derive(arguments: &Arguments, script: &mut Script) -> Result<(Cluster, Config
         target,
         expressions,
     };
-    Ok((cluster, configuration))
+    Ok((cluster, configuration, dry_run))
 }
 
 /// Returns the spec of the target that a later run is about.

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use applier_api::coverage::Coverage;
 
-use super::script::Script;
+use deployed::Readers;
+use model::{FileTree, ReadError};
+
+use super::script::{Script, quote};
 
 /// How many roots one note names.
 const MAX_NAMED: usize = 20;
@@ -40,7 +43,39 @@ pub(super) fn note(coverage: &Coverage, script: &mut Script) {
         ));
     }
 
-    script.note("Git shows neither two clusters with one root nor a pipeline. Give the files that one writes linguist-generated in .gitattributes, and edits stay out of them.");
+    script.note("Git does not show two clusters with one root, or a generator that leaves no trace in the history. Give the files that one writes linguist-generated in .gitattributes, and edits stay out of them.");
+}
+
+/// Names each reader that is only presumed, with the covered applications whose edits it affects.
+pub(super) fn note_presumed(
+    coverage: &Coverage,
+    readers: &Readers,
+    tree: FileTree<'_>,
+    script: &mut Script,
+) -> Result<(), ReadError> {
+    let mut affected = BTreeMap::<_, Vec<_>>::new();
+    for row in coverage.covered() {
+        for root in readers.presumed_beside(tree, &row.owner)? {
+            affected
+                .entry(root)
+                .or_default()
+                .push(row.applier.to_string());
+        }
+    }
+    if affected.is_empty() {
+        return Ok(());
+    }
+
+    script.note("Nothing in Git deploys these, but a script may. So an edit of what they share becomes an override, or is refused. To dismiss one, pass its flag:");
+    for (root, applications) in affected {
+        let flag = format!("--shared-with={root}");
+        script.comment(&format!(
+            "  {}: {}",
+            quote(&flag),
+            crate::pull::listed(applications)
+        ));
+    }
+    Ok(())
 }
 
 fn listed(roots: &[&str]) -> String {

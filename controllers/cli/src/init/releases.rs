@@ -56,6 +56,11 @@ impl<'a> Releases<'a> {
         })
     }
 
+    /// Returns the live Applications that read the repository.
+    pub(super) fn into_applications(self) -> Vec<Value> {
+        self.settings.cluster_objects
+    }
+
     pub(super) fn of(&self, folder: &Folder, tree: FileTree<'_>) -> Result<Vec<Release>, Problem> {
         Ok(helm::carrier::releases(folder, tree, &self.settings).map_err(unread)?)
     }

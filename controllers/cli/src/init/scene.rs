@@ -6,7 +6,7 @@ use crate::disk::unread;
 use applier_api::census::{Census, Name, Shape};
 use applier_api::client::Api;
 use crds::git_target::{Appliers, InventoryWatch, Routes};
-use deployed::{OwnSources, Source};
+use deployed::{Index, OwnSources, Source};
 use kube::api::{ListParams, Request};
 use manifests::folder::{Folder, Joining};
 use model::{FileTree, RepositoryUrl};
@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use super::applications::{self, Choices, Survey};
 use super::configuration::{Hub, Reference};
+use super::dry_run::DryRun;
 use super::folder::{self, Options, Target};
 use super::releases::Releases;
 use super::script::Script;
@@ -51,6 +52,8 @@ pub(super) struct Derived {
     pub(super) hub: Option<Hub>,
     pub(super) applier_namespaces: BTreeSet<String>,
     pub(super) cluster_name: Option<String>,
+    /// Set for a target of several applications.
+    pub(super) dry_run: Option<DryRun>,
 }
 
 impl Scene<'_> {
@@ -86,7 +89,10 @@ impl Scene<'_> {
         sources
             .followed
             .extend(is_default.then(|| "HEAD".to_owned()));
+        let index = Index::default();
         let survey = Survey {
+            checkout,
+            index: &index,
             sources: &sources,
             census: &census,
             cluster: &cluster.names,
@@ -102,6 +108,7 @@ impl Scene<'_> {
             || arguments.all_namespaces
             || arguments.all_routes
             || !arguments.shared_with.is_empty()
+            || !arguments.edit_source.is_empty()
             || !arguments.only_namespace.is_empty();
         let is_asked_for = has_flag_for_all
             || !arguments.root.is_empty()
@@ -123,6 +130,7 @@ impl Scene<'_> {
                 applier_namespaces: applier_namespaces_of_folder(&survey, &target),
                 target,
                 hub: None,
+                dry_run: None,
                 cluster_name: arguments.cluster_name.clone(),
             })
         };
@@ -156,9 +164,10 @@ impl Scene<'_> {
                 }
             };
         }
-        let target = applications::target(
+        let choices = self.choices()?;
+        let (target, entries) = applications::target(
             &survey,
-            &self.choices()?,
+            &choices,
             disk.tree(),
             options,
             releases.as_ref(),
@@ -192,14 +201,29 @@ impl Scene<'_> {
             .flat_map(|deployment| &deployment.build)
             .map(|build| &build.path);
         let given_names = &arguments.cluster.appliers.applier_cluster;
+        let cluster_name = arguments
+            .cluster_name
+            .clone()
+            .or_else(|| super::cluster_name::derive(cluster, given_names, paths));
+
+        let dry_run = DryRun {
+            checkout: (*checkout).clone(),
+            applications: releases
+                .map(Releases::into_applications)
+                .unwrap_or_default(),
+            held: choices.held,
+            sources: sources.into(),
+            disk,
+            census,
+            index,
+            entries,
+        };
         Ok(Derived {
-            cluster_name: arguments
-                .cluster_name
-                .clone()
-                .or_else(|| super::cluster_name::derive(cluster, given_names, paths)),
+            cluster_name,
             target,
             hub,
             applier_namespaces,
+            dry_run: Some(dry_run),
         })
     }
 
@@ -373,6 +397,11 @@ impl Scene<'_> {
                 .stored
                 .and_then(|it| it.shared_with.clone())
                 .unwrap_or_default(),
+            edited_sources: arguments.edit_source.clone(),
+            stored_generated_files: self
+                .stored
+                .and_then(|it| it.generated_files.clone())
+                .unwrap_or_default(),
             takes_all_routes: match self.stored {
                 _ if arguments.basic_routes => false,
                 Some(stored) => arguments.all_routes || stored.routes == Some(Routes::All),
@@ -392,6 +421,7 @@ impl Scene<'_> {
                         .collect()
                     }),
                     cluster_scoped: arguments.cluster_scoped.then_some(true),
+                    versions: Some(true),
                     appliers: arguments.appliers.then_some(true),
                 }),
             namespaces: arguments.only_namespace.clone(),

@@ -64,6 +64,10 @@ fn of_appliers(arguments: &Arguments, installation: &Installation) -> Vec<Check>
     let lists = |key: &str, names: &[String]| {
         names.iter().all(|name| items(&stored[key]).iter().any(|it| text(it) == name))
     };
+    let edits_source = |(file, _): &(model::RepoPath, _)| {
+items(&stored["generatedFiles"]).iter().any(|it| it["path"] == file.as_str() && it["editSource"] == true)
+};
+
     // For one folder, these two only say how `init` reads the appliers.
     let names_hub = flags.applier_context.is_some() && !stored.is_null();
     let names_cluster = !flags.applier_cluster.is_empty() && !stored.is_null();
@@ -74,6 +78,7 @@ fn of_appliers(arguments: &Arguments, installation: &Installation) -> Vec<Check>
         ("--applier-cluster", names_cluster, lists("cluster", &flags.applier_cluster), EDIT_TARGET),
         ("--root", !root.is_empty(), lists("roots", root), EDIT_TARGET),
         ("--shared-with", !arguments.shared_with.is_empty(), lists("sharedWith", &arguments.shared_with), EDIT_TARGET),
+        ("--edit-source", !arguments.edit_source.is_empty(), arguments.edit_source.iter().all(edits_source), EDIT_TARGET),
         ("--all-routes", arguments.all_routes, stored["routes"] == "All", EDIT_TARGET),
         ("--basic-routes", arguments.basic_routes, stored["routes"] != "All", EDIT_TARGET),
     ]
@@ -240,6 +245,7 @@ mod tests {
         ("--basic-routes", Changes("- spec.appliers.routes")),
         ("--shared", Changes("+ spec.kustomize.sharedFiles")),
         ("--shared-with=./clusters/b/", Changes("+ spec.appliers.sharedWith[]: \"clusters/b\"")),
+        ("--edit-source=values.yaml=values.tpl", Changes("+ spec.appliers.generatedFiles[]")),
         ("--helm", Changes("+ spec.helm.values")),
         ("--no-helm", Changes("- spec.helm.values")),
         ("--side-effects=SameNamespace --helm", Changes("+ spec.helm.sideEffects: \"SameNamespace\"")),
@@ -296,7 +302,8 @@ mod tests {
             watch["namespaces"] = json!(["data"]);
         }
         configuration.target.spec = json!({
-            "appliers": {"roots": arguments.root, "cluster": ["harbour"], "watch": watch},
+            "appliers": {"roots": arguments.root, "cluster": ["harbour"], "watch": watch,
+                "generatedFiles": [{"path": "values.yaml", "source": "values.tpl", "editSource": true}]},
             "clusterName": "edge",
             "prune": {"mode": "Created"},
             "kustomize": {"sharedFiles": "Edit"},

@@ -80,13 +80,19 @@ pub(super) fn changes(
             fill(spec, &configuration.target.spec, "/helm");
         }
         if upgrades {
-            for pointer in ["/appliers/watch", "/appliers/allowSaves"] {
+            renew_separate_branches(&configuration.target.spec, spec);
+            for pointer in [
+                "/appliers/watch",
+                "/appliers/watch/versions",
+                "/appliers/allowSaves",
+            ] {
                 fill(spec, &configuration.target.spec, pointer);
             }
         }
         if upgrades || !arguments.cluster.appliers.applier_cluster.is_empty() {
             add_cluster_names(&configuration.target.spec, spec);
         }
+        add_generated_files(arguments, upgrades, &configuration.target.spec, spec);
         edit_target(arguments, &configuration.target.spec, spec);
     }));
 
@@ -108,6 +114,38 @@ fn add_cluster_names(wanted: &Value, spec: &mut Value) {
     let names = items(&wanted["appliers"]["cluster"]);
     if !names.is_empty() {
         add_items(&mut spec["appliers"]["cluster"], names);
+    }
+}
+
+/// A target with `watch.versions` has had its branches once, so somebody has removed one that it lacks.
+fn renew_separate_branches(wanted: &Value, spec: &mut Value) {
+    let mut separate = items(&wanted["appliers"]["separateBranches"]).to_vec();
+    if spec.pointer("/appliers/watch/versions").is_some() {
+        separate.retain(|it| items(&spec["appliers"]["separateBranches"]).contains(it));
+    }
+
+    let separate =
+        (!separate.is_empty() && !spec["appliers"].is_null()).then(|| Value::from(separate));
+    set(spec, "/appliers/separateBranches", separate.as_ref());
+}
+
+/// Replaces the entries that `--edit-source` names. With `upgrades`, it also adds the files that are not listed yet.
+fn add_generated_files(arguments: &Arguments, upgrades: bool, wanted: &Value, spec: &mut Value) {
+    let mut all = items(&spec["appliers"]["generatedFiles"]).to_vec();
+    for entry in items(&wanted["appliers"]["generatedFiles"]) {
+        let is_named = arguments
+            .edit_source
+            .iter()
+            .any(|(file, _)| entry["path"] == file.as_str());
+        match all.iter_mut().find(|it| it["path"] == entry["path"]) {
+            Some(stored) if is_named => *stored = entry.clone(),
+            None if is_named || upgrades => all.push(entry.clone()),
+            _ => {}
+        }
+    }
+
+    if !all.is_empty() && !spec["appliers"].is_null() {
+        spec["appliers"]["generatedFiles"] = all.into();
     }
 }
 

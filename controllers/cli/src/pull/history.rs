@@ -62,7 +62,7 @@ impl History for Commits<'_> {
 }
 
 /// The last commits of the checked-out branch, for the versions of a release.
-pub(super) struct FirstParents<'a> {
+pub(crate) struct FirstParents<'a> {
     checkout: &'a Checkout,
     is_hidden: &'a dyn Fn(&RepoPath) -> bool,
     commits: OnceCell<Vec<CommitId>>,
@@ -70,7 +70,7 @@ pub(super) struct FirstParents<'a> {
 }
 
 impl<'a> FirstParents<'a> {
-    pub(super) fn new(checkout: &'a Checkout, is_hidden: &'a dyn Fn(&RepoPath) -> bool) -> Self {
+    pub(crate) fn new(checkout: &'a Checkout, is_hidden: &'a dyn Fn(&RepoPath) -> bool) -> Self {
         Self {
             checkout,
             is_hidden,

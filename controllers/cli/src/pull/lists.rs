@@ -21,32 +21,32 @@ use crate::progress::Progress;
 const MAX_CONCURRENT_LISTS: usize = 8;
 
 /// The objects of a collection, or why it cannot be listed.
-pub(super) type List = Result<Rc<BTreeMap<ResourceId, Rc<Listed>>>, String>;
+pub(crate) type List = Result<Rc<BTreeMap<ResourceId, Rc<Listed>>>, String>;
 type Lookup = (TypeId, Option<Namespace>, Option<String>);
 
 /// A live object, kept as JSON text to save memory.
-pub(super) struct Listed {
+pub(crate) struct Listed {
     served: Arc<ServedType>,
     json: Box<[u8]>,
     applier: OnceCell<Option<ApplierOwner>>,
 }
 
 impl Listed {
-    pub(super) fn object(&self) -> LiveObject {
+    pub(crate) fn object(&self) -> LiveObject {
         LiveObject {
             served: Arc::clone(&self.served),
             value: serde_json::from_slice(&self.json).unwrap_or_default(),
         }
     }
 
-    pub(super) fn applier(&self) -> Option<&ApplierOwner> {
+    pub(crate) fn applier(&self) -> Option<&ApplierOwner> {
         self.applier
             .get_or_init(|| sanitize(&self.object()).ok()?.applier().cloned())
             .as_ref()
     }
 }
 
-pub(super) struct Lists<'a> {
+pub(crate) struct Lists<'a> {
     cluster: &'a Cluster,
     progress: &'a Progress,
     lists: RefCell<BTreeMap<(TypeId, String, Scope), List>>,
@@ -57,7 +57,7 @@ pub(super) struct Lists<'a> {
 }
 
 impl<'a> Lists<'a> {
-    pub(super) fn new(cluster: &'a Cluster, progress: &'a Progress) -> Self {
+    pub(crate) fn new(cluster: &'a Cluster, progress: &'a Progress) -> Self {
         Self {
             cluster,
             progress,
@@ -70,7 +70,7 @@ impl<'a> Lists<'a> {
 
     /// Returns one list for each request. None has a selector, because only the unselected objects may show whose
     /// secrets a selected one can repeat.
-    pub(super) fn get<'s>(
+    pub(crate) fn get<'s>(
         &self,
         wanted: impl IntoIterator<Item = (&'s ServedType, Scope)>,
     ) -> Vec<List> {
@@ -132,7 +132,7 @@ impl<'a> Lists<'a> {
     }
 
     /// Answers a question of the planner.
-    pub(super) fn look_up(
+    pub(crate) fn look_up(
         &self,
         served: &ServedType,
         namespace: Option<&Namespace>,

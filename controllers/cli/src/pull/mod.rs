@@ -7,9 +7,9 @@
 mod builds;
 mod changes;
 mod compare;
-mod history;
+pub(crate) mod history;
 mod keys;
-mod lists;
+pub(crate) mod lists;
 mod live;
 mod operands;
 mod output;

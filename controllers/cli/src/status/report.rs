@@ -460,6 +460,7 @@ impl Application {
                 .and_then(|count| usize::try_from(count).ok())
                 .unwrap_or(0),
             uncovered: self.uncovered.clone(),
+            ..Entry::default()
         }
     }
 }

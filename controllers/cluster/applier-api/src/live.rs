@@ -31,6 +31,22 @@ impl Shape {
         });
         // One that reads no file may still have its document among ours.
         live.releases.extend(release);
+        let foreign = self
+            .deployments
+            .iter()
+            .filter(|it| it.substitutes && !it.source.as_ref().is_some_and(is_own));
+        live.foreign_variable_sources.extend(foreign.flat_map(|it| {
+            match &it.build {
+                Ok(build) => build
+                    .overrides
+                    .variable_sources
+                    .iter()
+                    .cloned()
+                    .map(Some)
+                    .collect(),
+                Err(_) => vec![None],
+            }
+        }));
         live.builds.extend(builds.into_iter().cloned());
         live.parents
             .extend(is_local_parent.then(|| self.owner.clone()));

@@ -29,6 +29,35 @@ impl Census {
         let claims = claims.into_iter();
         claims.map(|(child, it)| (child, it[0].clone())).collect()
     }
+
+    /// Returns the Applications of each set, by its name, if `counts` selects all of them.
+    pub fn generated_by(
+        &self,
+        counts: impl Fn(&Shape) -> bool,
+    ) -> BTreeMap<String, Vec<ApplierOwner>> {
+        let shapes = self
+            .appliers
+            .iter()
+            .map(|listed| &listed.shape)
+            .filter(|it| counts(it));
+        let owners = BTreeMap::from_iter(shapes.map(|it| (Name::from(&it.applier), &it.owner)));
+
+        // A document need not have a namespace, so it could be that of either namesake.
+        let mut by_name = BTreeMap::<_, Vec<_>>::new();
+        self.sets
+            .iter()
+            .for_each(|set| by_name.entry(&set.name.name).or_default().push(set));
+        by_name.retain(|_, sets| sets.len() == 1 && !sets[0].children.is_empty());
+
+        let listed = by_name.into_iter().filter_map(|(name, sets)| {
+            let children = sets[0]
+                .children
+                .iter()
+                .map(|it| owners.get(it).copied().cloned());
+            Some((name.clone(), children.collect::<Option<_>>()?))
+        });
+        listed.collect()
+    }
 }
 
 impl Name {

@@ -36,16 +36,23 @@ impl GeneratedFiles {
 
     /// Says what marks a file as generated. The attribute wins over the header.
     pub(crate) fn mark_of(&self, file: &RepoPath) -> Option<&'static str> {
-        let mut deepest_first = file.parent().ancestors();
-        let attribute = deepest_first
-            .find_map(|above| self.attributes.get(&above)?.ignores(above.strip(file)?));
-        match attribute {
+        match self.attribute_of(file) {
             Some(is_set) => is_set.then_some("it has linguist-generated in .gitattributes"),
             None => self
                 .with_header
                 .contains(file)
                 .then_some("its first comment says so"),
         }
+    }
+
+    /// Whether `.gitattributes` says that people write a file, whatever else suggests the opposite.
+    pub(crate) fn is_hand_written(&self, file: &RepoPath) -> bool {
+        self.attribute_of(file) == Some(false)
+    }
+
+    fn attribute_of(&self, file: &RepoPath) -> Option<bool> {
+        let mut deepest_first = file.parent().ancestors();
+        deepest_first.find_map(|above| self.attributes.get(&above)?.ignores(above.strip(file)?))
     }
 
     pub(crate) fn is_outdated_by(&self, file: &RepoPath, text: &str) -> bool {

@@ -3,13 +3,14 @@
 //! [`spec`] reads their objects into types, from a cluster or from documents. `describe` turns those into a
 //! [`Deployment`] for each path. `reach` and `filter` find the files that a build reads, and `output` renders it with
 //! the applier's values. `expand` follows an applier to those that it deploys, and from these [`Readers`] answers who else
-//! reads a file, or whether it is `generated`. A [`Parent`] renders all that gives one applier its document. `index` keeps all that from one commit to the next. What an applier is
+//! reads a file, or whether it is `generated`. A [`Parent`] renders all that gives one applier its document. `history` finds what only earlier commits show. `index` keeps all that from one commit to the next. What an applier is
 //! doing, and the requests that control it, are in the crate `applier-api`.
 
 mod describe;
 mod expand;
 mod filter;
 mod generated;
+pub mod history;
 mod index;
 mod output;
 mod parent;
@@ -22,6 +23,7 @@ pub mod spec;
 mod tests;
 
 pub use describe::{Deployment, FluxSource, Renderer};
+pub use expand::unknown::glob_matches;
 pub use expand::{ChartError, ChartRenderer, ChartRequest, generated_by, parameters_of};
 pub use generated::WRITTEN_BY_FLUX;
 pub use index::{Index, name_of};
@@ -31,7 +33,7 @@ pub use positions::Positions;
 pub use reach::{Entry, EntryPath, Reach};
 pub use readers::{
     Access, ClosedFiles, Instances, Obstacle, OtherRoot, Others, Own, OwnRelease, Permission,
-    Readers,
+    Readers, read_config_map,
 };
 pub use source::{OwnSources, Source};
 

@@ -1,6 +1,6 @@
 //! Renders all that a parent deploys, with what its sets generate.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use kustomize::Cache;
@@ -9,7 +9,7 @@ use model::{ApplierOwner, FileTree, Files, FolderPath, ReadError, RepoPath};
 use serde_json::{Value, json};
 
 use crate::expand::unknown::files_below;
-use crate::expand::{Documents, sets, text};
+use crate::expand::{Documents, clusters, sets, text};
 use crate::index::{APPLICATION_SET, RESOURCE_SET};
 use crate::spec::argocd::APPLICATION;
 use crate::spec::flux::KUSTOMIZATION;
@@ -23,6 +23,8 @@ pub struct Parent {
     pub(crate) live_applier: Option<ApplierOwner>,
     pub(crate) input: Input,
     pub(crate) sources: Arc<OwnSources>,
+    /// The live Applications of each ApplicationSet.
+    pub(crate) generated_by: Arc<BTreeMap<String, Vec<ApplierOwner>>>,
 }
 
 #[derive(Clone)]
@@ -58,6 +60,8 @@ pub struct GivenObject {
     pub generator_files: Vec<RepoPath>,
     /// Whether it is a set, and not all that it generates is known.
     pub is_inexact: bool,
+    /// If a cluster generator gives it, the position of its element. That stands for one Application in each cluster.
+    pub element: Option<usize>,
 }
 
 impl Given {
@@ -202,6 +206,7 @@ impl Parent {
             set: None,
             generator_files: Vec::new(),
             is_inexact: false,
+            element: None,
         }));
 
         for position in 0..objects.len() {
@@ -211,19 +216,24 @@ impl Parent {
                 RESOURCE_SET => sets::of_resource_set(&set.value),
                 _ => continue,
             };
-            set.is_inexact = expansion.is_partial
-                || expansion.is_too_large
-                || expansion.has_unknown_value
-                || expansion.objects.iter().any(|it| it.is_open);
+            let live = self.generated_by.get(text(&set.value["metadata"]["name"]));
+            let instances = live.and_then(|it| clusters::instances(&set.value, &expansion, it));
+            set.is_inexact = instances.is_none() && !expansion.is_exact();
+
             let file = set.file.clone();
-            objects.extend(expansion.objects.into_iter().map(|it| GivenObject {
-                value: it.object,
-                file: file.clone(),
-                set: Some(position),
-                generator_files: it.files,
-                is_inexact: false,
-            }));
+            let as_expanded = || Vec::from_iter(expansion.objects.into_iter().map(|it| (it, None)));
+            objects.extend(instances.unwrap_or_else(as_expanded).into_iter().map(
+                |(it, element)| GivenObject {
+                    value: it.object,
+                    file: file.clone(),
+                    set: Some(position),
+                    generator_files: it.files,
+                    is_inexact: false,
+                    element,
+                },
+            ));
         }
+
         Ok(Ok(Given { objects }))
     }
 

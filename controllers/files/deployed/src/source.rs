@@ -112,7 +112,21 @@ impl OwnSources {
             && (self.has_repository_of(source) || may_have_repository || !self.is_exact)
     }
 
-    fn has_repository_of(&self, source: &Source) -> bool {
+    /// Whether a source is in a repository of another name. One of the same name may be a fork or a mirror.
+    pub(crate) fn is_no_mirror(&self, source: &Source) -> bool {
+        let name = |id: &RepositoryId| id.as_str().rsplit('/').next().map(str::to_lowercase);
+        let url = RepositoryUrl::new(&source.url)
+            .ok()
+            .filter(|_| !source.url.contains(['$', '*']));
+        self.is_exact
+            && url.is_some_and(|url| {
+                self.repositories
+                    .iter()
+                    .all(|own| name(own) != name(&url.id()))
+            })
+    }
+
+    pub(crate) fn has_repository_of(&self, source: &Source) -> bool {
         self.repositories
             .iter()
             .any(|repository| source.is_in(repository))

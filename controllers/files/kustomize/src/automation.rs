@@ -13,6 +13,12 @@ use crate::{Render, Rendered};
 
 const MARKER: &str = "\"$imagepolicy\"";
 
+/// Whether a key of Helm values has an image or its tag. The next release ends an override of such a value.
+pub fn is_image_key(key: &str) -> bool {
+    let key = key.to_lowercase();
+    key.ends_with("image") || key == "tag" || key == "imagetag"
+}
+
 /// The values of a rendered object that come from lines with a marker.
 pub struct AutomatedValues<'r> {
     object: &'r Rendered,
@@ -81,10 +87,26 @@ impl<'r> AutomatedValues<'r> {
         self.overridden(later).first().map(|value| &value.at)
     }
 
-    /// Returns the image of each such field; `None` for a field that is no image.
+    /// Returns the image of each such field; `None` for a field that is no image. The images in the values of a
+    /// HelmRelease are left out.
     pub fn overridden_images(&self, later: &AutomatedValues<'_>) -> Vec<Option<&str>> {
-        let overridden = self.overridden(later).into_iter();
-        overridden.map(|it| self.image(it)).collect()
+        let is_image_value = |value: &AutomatedValue| match &value.path[..] {
+            [
+                Step::Key(spec),
+                Step::Key(values),
+                rest @ ..,
+                Step::Key(key),
+            ] => {
+                (&**spec, &**values) == ("spec", "values")
+                    && is_image_key(key)
+                    && rest.iter().all(|it| matches!(it, Step::Key(_)))
+            }
+            _ => false,
+        };
+
+        let mut overridden = self.overridden(later);
+        overridden.retain(|it| self.object.id.kind != "HelmRelease" || !is_image_value(it));
+        overridden.into_iter().map(|it| self.image(it)).collect()
     }
 
     /// Returns each such image that a later render of the object has changed, as it was and as it is.

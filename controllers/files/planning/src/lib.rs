@@ -4,12 +4,13 @@
 //! has those [`questions`] answered and plans again. Before that, [`compare`] reduces live objects to what editors
 //! changed and to [`doubts`], which are reported. The [`guard`] of the commands and the check for
 //! [`secrets`] keep out what an applier filled in. Edits of the output of [`charts`] become
-//! Helm values. What the files cannot take goes to the [`settings`] of its applier. [`conflicts`] has the rule for an edit of what Git has changed too, and [`pause`] keeps temporary values out.
+//! Helm values. What the files cannot take goes to the [`settings`] of its applier, and [`appliers`] has the edits of those themselves. [`conflicts`] has the rule for an edit of what Git has changed too, and [`pause`] keeps temporary values out.
 //!
 //! A [`chain`] renders what one applier deploys. [`status`] compares without planning a write. [`overrides`] records what an override hides, and ends it.
 //!
 //! Nothing here does I/O: the answers, the time and randomness come from the caller.
 
+mod appliers;
 mod automation;
 mod autoscalers;
 pub mod chain;
@@ -18,6 +19,7 @@ pub mod compare;
 pub mod conflicts;
 mod credentials;
 mod doubts;
+mod generated;
 mod guard;
 pub mod overrides;
 mod parents;

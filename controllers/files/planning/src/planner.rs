@@ -18,7 +18,7 @@ use crate::guard::{SecretGuard, Withheld, leave_out};
 use crate::parents::Parents;
 use crate::questions::{Cluster, Inputs, Question};
 use crate::secrets::Secrets;
-use crate::{automation, overrides, pause, references, removals, settings};
+use crate::{appliers, automation, generated, overrides, pause, references, removals, settings};
 
 /// The files and the options of one plan.
 pub struct Planner<'a> {
@@ -178,6 +178,7 @@ impl<'a> Planner<'a> {
             omitted_counts: BTreeMap::new(),
         };
         let carried = pause::withhold_carried(self, &mut inputs.intents, policy)?;
+        let applier_edits = appliers::take_out(self, &mut inputs.intents, policy)?;
         let chart_output = charts::take_out(self, &mut inputs.intents, policy)?;
         let affinities = &chart_output.new_objects.affinities;
         if !affinities.is_empty() {
@@ -232,6 +233,7 @@ impl<'a> Planner<'a> {
         let (mut helm, writes) =
             charts::plan(self, chart_output, policy, &mut outcome, &mut secrets)?;
 
+        applier_edits.plan(self, policy, &mut secrets, &mut outcome)?;
         report_rejected(&policy.rejected, &mut outcome);
 
         let mut rejections = match policy.is_owned() {
@@ -258,7 +260,8 @@ impl<'a> Planner<'a> {
         Ok((plan, rejections))
     }
 
-    /// Writes into the comment of each override what it hides, and verifies the files that result.
+    /// Writes into the comment of each override what it hides, changes the sources of generated files, and verifies the
+    /// files that result.
     fn finish_files(
         &mut self,
         (policy, settings): (&Policy, Option<&Settings>),
@@ -278,6 +281,8 @@ impl<'a> Planner<'a> {
             program.zip(settings),
             outcome,
         )?;
+
+        generated::add_sources((self.folder, self.tree, policy), outcome)?;
 
         let proposal = Proposal {
             files: &outcome.contents(),

@@ -15,7 +15,8 @@ use crate::verify::lines::Parents;
 use crate::{Files, Helm, Route, Site, Stop, lend};
 
 /// The parts of a source or a Kustomization that an edit may change.
-const SETTINGS: [&[&str]; 8] = [
+const SETTINGS: [&[&str]; 9] = [
+    &["targetRevision"],
     &["helm", "valuesObject"],
     &["helm", "parameters"],
     &["kustomize", "patches"],
@@ -25,6 +26,14 @@ const SETTINGS: [&[&str]; 8] = [
     &["images"],
     &["postBuild", "substitute"],
 ];
+
+/// Whether a line may also change the other Applications of a parent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Siblings {
+    Stay,
+    /// The line of an image may, because an override would hide its next release. The caller judges that change.
+    MayShareImage,
+}
 
 /// An applier as Git gives it. Not `Debug`, because values may hold passwords.
 #[derive(Clone)]
@@ -109,7 +118,7 @@ impl Route {
         site: Site<'_>,
         helm: Helm<'_, '_>,
         declared: &Declaration,
-        mut wanted: Value,
+        (mut wanted, may_change): (Value, Siblings),
     ) -> Result<Files, Stop> {
         if let Some(reason) = site.readers.pending() {
             return Err(Stop::Waits(format!(
@@ -145,6 +154,7 @@ impl Route {
             helm,
             declared,
             changes: &all,
+            siblings: may_change,
         };
         search(
             (&lines, &mut |goal, file, after| {
@@ -231,7 +241,7 @@ fn private_settings(with: &Value, without: &Value) -> Vec<Vec<Step>> {
     let mut paths = Vec::from_iter(
         changes(without, with)
             .into_iter()
-            .filter(is_setting)
+            .filter(|it| is_setting(it) && it.keys().last() != Some("targetRevision"))
             .map(outermost),
     );
     paths.dedup();

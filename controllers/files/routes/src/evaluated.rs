@@ -47,8 +47,8 @@ fn actions(text: &str) -> Vec<&str> {
     DELIMITERS.into_iter().flat_map(of_kind).collect()
 }
 
-/// Whether Flux substitutes a value as one piece of text wherever its token is.
-pub(crate) fn is_plain_variable(value: &str) -> bool {
+/// Whether a value stays one piece of text wherever Flux, a template or a shell puts it.
+pub(crate) fn is_plain_word(value: &str) -> bool {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._:/@+-".contains(letter);
     !value.is_empty() && value.chars().all(is_plain)
 }

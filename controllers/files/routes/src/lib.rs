@@ -6,11 +6,14 @@
 //! - `path` compares documents, `source` reads and edits a file, and `guess` proposes lines, with [`text`].
 //! - `search` takes the first that verifies. `evaluated` keeps an editor's text from being run.
 //! - `route` leads from an applier to its parent, and `document` writes a change of its document there.
-//! - `settings` turns the edit of an object into such a change, with `images` and `patches`.
+//! - `settings` turns the edit of an object into such a change, with `variables`, `images` and `patches`.
+//! - `applier_edit` reads an edit of an Application itself, and `generated` repeats a change in the source of its file.
 //! - `template` edits the literal text of a chart, and `post_renderers` patches its output.
 
+mod applier_edit;
 mod document;
 mod evaluated;
+mod generated;
 mod guess;
 mod images;
 mod memory;
@@ -25,6 +28,7 @@ mod template;
 #[cfg(test)]
 mod tests;
 pub mod text;
+mod variables;
 pub mod verify;
 
 use std::collections::BTreeMap;
@@ -33,8 +37,10 @@ use deployed::{ChartError, ChartRenderer, Readers};
 use manifests::{Folder, Policy};
 use model::{FileTree, ReadError, RepoPath};
 
-pub use document::Declaration;
+pub use applier_edit::{ApplierEdit, NewParameter};
+pub use document::{Declaration, Siblings};
 pub use evaluated::has_new_action;
+pub use generated::changes_of_sources;
 pub use patches::is_own_patch;
 pub use post_renderers::PostRenderers;
 pub use route::Route;

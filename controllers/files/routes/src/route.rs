@@ -15,6 +15,8 @@ pub struct Route {
     pub parent: Parent,
     /// The live build of the child, if it has exactly one.
     pub(crate) build: Option<ApplierBuild>,
+    /// The name and the file of each ConfigMap in Git that it substitutes from, lowest first.
+    pub(crate) variable_sources: Vec<(String, RepoPath)>,
     /// Of the parent's builds, and of the child's.
     caches: Arc<Mutex<[Cache; 2]>>,
 }
@@ -26,6 +28,9 @@ impl Route {
         let build = builds.next().filter(|_| builds.next().is_none());
         Some(Self {
             parent: readers.parent(child)?,
+            variable_sources: build
+                .map(|it| readers.variable_sources(it))
+                .unwrap_or_default(),
             build: build.filter(|it| it.unmodelled.is_none()).cloned(),
             child: child.clone(),
             caches: Arc::default(),

@@ -108,7 +108,7 @@ impl Step<'_, '_> {
             let limit = tried.len() + MAX_TRIALS;
             for guess in kind {
                 // A further guess would override the line that sets the image, and hide the pipeline's next release.
-                let is_image_line_blocked = blocked.is_some() && self.is_image();
+                let is_image_line_blocked = blocked.is_some() && self.goal.is_image();
                 if tried.len() >= limit || is_image_line_blocked {
                     break;
                 }
@@ -166,19 +166,5 @@ impl Step<'_, '_> {
             }),
             Verdict::Missed => Trial::Missed,
         })
-    }
-
-    fn is_image(&self) -> bool {
-        let key = self
-            .goal
-            .change
-            .keys()
-            .last()
-            .unwrap_or_default()
-            .to_lowercase();
-        self.goal.change.old.is_some()
-            && ["image", "tag", "digest", "version"]
-                .iter()
-                .any(|it| key.ends_with(it))
     }
 }

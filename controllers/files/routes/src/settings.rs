@@ -18,9 +18,10 @@ use crate::images::{Images, Notation, mark_entry};
 use crate::patches::with_patch;
 use crate::path::{Step, below, changes, get, set};
 use crate::text::{carry, text_of};
+use crate::variables::Variable;
 use crate::verify::ObjectEdit;
 use crate::verify::settings::{Verdict, verify};
-use crate::{Files, Helm, Route, Site, Stop, evaluated, lend};
+use crate::{Files, Helm, Route, Siblings, Site, Stop, evaluated, lend};
 
 /// How many variables are tried for one field.
 const MAX_VARIABLES: usize = 6;
@@ -46,12 +47,26 @@ impl Route {
         })
     }
 
-    /// Returns the child's build with the settings of a document.
-    pub fn build_in(&self, document: &Value) -> Option<ApplierBuild> {
-        Some(ApplierBuild {
-            overrides: self.settings_in(document)?.1,
-            ..self.build.clone()?
-        })
+    /// Returns the child's build with the settings of a document, and the variables of its ConfigMaps in these files.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read.
+    pub fn build_in(
+        &self,
+        tree: FileTree<'_>,
+        document: &Value,
+    ) -> Result<Option<ApplierBuild>, ReadError> {
+        let (Some((_, mut overrides)), Some(live)) = (self.settings_in(document), &self.build)
+        else {
+            return Ok(None);
+        };
+        for (name, variable) in self.config_map_variables(tree)? {
+            overrides.variables.entry(name).or_insert(variable.value);
+        }
+        Ok(Some(ApplierBuild {
+            overrides,
+            ..live.clone()
+        }))
     }
 
     /// Returns the entries of a document's `patches`.
@@ -76,7 +91,8 @@ impl Route {
                 ..self.build.clone()?
             })
         };
-        let Some(build) = document.map_or_else(bare, |it| self.build_in(it)) else {
+        let in_document = document.map(|it| self.build_in(tree, it)).transpose()?;
+        let Some(build) = in_document.unwrap_or_else(bare) else {
             return Ok(None);
         };
         let reach = Reach::of(tree, build, &mut Cache::default())?;
@@ -122,11 +138,20 @@ impl Route {
             may_override,
             allows,
             new_images: Vec::new(),
+            config_maps: Files::new(),
             is_generated: declared.is_generated,
         };
         search.run()?;
 
-        let mut files = self.write_document(site, helm, &declared, search.document)?;
+        let mut files =
+            self.write_document(site, helm, &declared, (search.document, Siblings::Stay))?;
+        for (file, content) in search.config_maps {
+            if files.insert(file, content).is_some() {
+                return Err(Stop::refused(
+                    "it changes a ConfigMap and its applier, which are in one file",
+                ));
+            }
+        }
         for (file, name) in files
             .clone()
             .keys()
@@ -162,6 +187,8 @@ struct Search<'a, 'w> {
     allows: &'a mut (dyn FnMut(&Change) -> bool + 'w),
     /// The images that have got an entry.
     new_images: Vec<String>,
+    /// The files in which a variable of a ConfigMap has changed.
+    config_maps: Files,
     /// Whether a chart or a set gives the document. Nothing would end an override there.
     is_generated: bool,
 }
@@ -198,7 +225,8 @@ impl Search<'_, '_> {
 
     /// Takes a document if it verifies for these fields.
     fn propose(&mut self, document: Value, fields: &[FieldPath]) -> Result<Verdict, Stop> {
-        let output = self.route.output(self.site.tree, Some(&document))?;
+        let files = Overlay::new(self.site.tree, &self.config_maps);
+        let output = self.route.output(files.tree(), Some(&document))?;
         let object = output.as_ref().and_then(|it| self.edit.find_in(it));
         let Some((output, object)) = output.zip(object) else {
             return Ok(Verdict::Missed);
@@ -241,33 +269,32 @@ impl Search<'_, '_> {
             .get(&self.object.written)
             .map(Value::to_string)
             .unwrap_or_default();
-        let variables = self.document["spec"]["postBuild"]["substitute"]
-            .as_object()
-            .cloned()
-            .unwrap_or_default();
+        let variables = self.route.variables(
+            Overlay::new(self.site.tree, &self.config_maps).tree(),
+            &self.document,
+        )?;
         let used = variables
             .iter()
             .filter(|(name, _)| written.contains(&format!("${{{name}")));
+
         // Of a list or a map, one text has changed.
         let changed = changes(old, new)
             .into_iter()
             .find_map(|it| text_of(&it.old?).zip(text_of(&it.new?)));
         let guesses = used.filter_map(|(name, held)| {
             let (old, new) = changed.as_ref()?;
-            Some((name, carry(held.as_str()?, old, new)?))
+            Some((name, held, carry(&held.value, old, new)?))
         });
 
         let mut reason =
             "it has a variable, and its Kustomization has no line for the changed part".to_owned();
-        for (name, value) in guesses.take(MAX_VARIABLES) {
-            if !evaluated::is_plain_variable(&value) {
+        for (name, held, value) in guesses.take(MAX_VARIABLES) {
+            if !evaluated::is_plain_word(&value) {
                 reason = format!("the variable {name} takes only letters, digits and ._:/@+-");
             } else if self.output.has_unread_input() {
                 reason = format!("an encrypted or remote file may use the variable {name} too");
             } else {
-                let mut document = self.document.clone();
-                document["spec"]["postBuild"]["substitute"][name] = value.into();
-                match self.propose(document, std::slice::from_ref(field))? {
+                match self.propose_variable((name, held), &value, field)? {
                     Verdict::Verified => return Ok(()),
                     Verdict::ChangesMore => {
                         reason = format!("the variable {name} also sets another field");
@@ -280,6 +307,37 @@ impl Search<'_, '_> {
             }
         }
         Err(Stop::refused(reason))
+    }
+
+    /// Changes the line that gives a variable: in the document, or in a ConfigMap.
+    fn propose_variable(
+        &mut self,
+        (name, held): (&str, &Variable),
+        value: &str,
+        field: &FieldPath,
+    ) -> Result<Verdict, Stop> {
+        let (mut document, before) = (self.document.clone(), self.config_maps.clone());
+        match &held.config_map {
+            None => document["spec"]["postBuild"]["substitute"][name] = value.into(),
+            Some(config_map) => {
+                let files = Overlay::new(self.site.tree, &before);
+                let site = Site {
+                    tree: files.tree(),
+                    ..self.site
+                };
+                self.config_maps.extend(self.route.write_variable(
+                    site,
+                    config_map,
+                    (name, value),
+                )?);
+            }
+        }
+
+        let verdict = self.propose(document, std::slice::from_ref(field))?;
+        if verdict != Verdict::Verified {
+            self.config_maps = before;
+        }
+        Ok(verdict)
     }
 
     /// Leaves the field to a patch, unless an entry of `images` sets it or can.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use kustomize::overlay::Overlay;
+use model::live_appliers::{GeneratedFile, LiveAppliers};
 use model::{FileTree, RepoPath};
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -187,6 +188,7 @@ fn our_post_renderer_follows_those_of_people_and_goes_with_its_last_field() {
 
     let first = with_pool(&theirs, "large").unwrap();
     assert!(first.overrides(&config_map("web", "")) && !first.overrides(&config_map("worker", "")));
+    assert!(with_pool(&theirs, "#!/bin/sh\nping ${HOST}\n").is_some());
     let second = with_pool(&first, "huge").unwrap();
     assert_eq!(second.settings().count(), 2);
     assert!(second.without_own_patches() == theirs);
@@ -217,8 +219,101 @@ fn special_text() -> impl Strategy<Value = String> {
     prop::collection::vec(prop::sample::select(parts.to_vec()), 1..6).prop_map(|it| it.concat())
 }
 
+const GENERATED: &str = "image:\n  tag: v1\nlevel: info\n";
+const TEMPLATE: &str = "image:\n    tag: \"v1\" # pinned\nlevel: {{ .Level }}\n";
+
+/// Returns the source of `a.yaml` once that has this text. `b.yaml` is generated from `other_source`.
+fn source_for(text: &str, edits_source: bool, other_source: &str) -> Result<String, String> {
+    let path = |name: &str| RepoPath::new(name).unwrap();
+    let texts = [
+        ("a.yaml", GENERATED),
+        ("a.yaml.tpl", TEMPLATE),
+        ("b.yaml", GENERATED),
+        ("b.yaml.tpl", TEMPLATE),
+    ];
+    let files = model::FilesInMemory::from_iter(
+        texts.map(|(name, text)| (path(name), text.as_bytes().to_vec())),
+    );
+
+    let mut live = LiveAppliers::default();
+    let pairs = [("a.yaml", "a.yaml.tpl"), ("b.yaml", other_source)];
+    live.layout.generated_files = pairs
+        .map(|(file, source)| GeneratedFile {
+            path: path(file),
+            source: path(source),
+            edits_source,
+        })
+        .into();
+    let readers = deployed::Index::default().readers(
+        files.tree(),
+        &live.into(),
+        &deployed::OwnSources::default(),
+        None,
+    );
+
+    let root = model::FolderPath::root();
+    let site = crate::Site {
+        tree: files.tree(),
+        folder: &manifests::Folder::new(root.clone()),
+        policy: &manifests::Policy::new(root, manifests::TypeCatalog::default()),
+        readers: &readers.unwrap(),
+    };
+    match crate::changes_of_sources(site, &Files::from([(path("a.yaml"), Some(text.into()))])) {
+        Ok(mut files) => {
+            Ok(String::from_utf8(files.remove(&path("a.yaml.tpl")).flatten().unwrap()).unwrap())
+        }
+        Err(Stop::Refused(obstacle)) => Err(obstacle.reason),
+        Err(other) => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn a_confirmed_source_takes_a_word_of_a_line_that_only_one_file_has_from_it() {
+    let new_tag = GENERATED.replace("v1", "v2");
+    assert_eq!(
+        source_for(&new_tag, true, "b.yaml.tpl"),
+        Ok(TEMPLATE.replace("v1", "v2"))
+    );
+
+    for (text, edits_source, other_source, reason) in [
+        (
+            &new_tag,
+            false,
+            "b.yaml.tpl",
+            "is generated from a.yaml.tpl",
+        ),
+        (&new_tag, true, "a.yaml.tpl", "b.yaml may have that line"),
+        (&new_tag, true, "empty.tpl", "b.yaml may have that line"),
+        (
+            &GENERATED.replace("info", "debug"),
+            true,
+            "b.yaml.tpl",
+            "exactly once",
+        ),
+        (
+            &format!("{GENERATED}pool: large\n"),
+            true,
+            "b.yaml.tpl",
+            "adds or removes a line",
+        ),
+    ] {
+        let refusal = source_for(text, edits_source, other_source).unwrap_err();
+        assert!(refusal.contains(reason), "{refusal}");
+    }
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn only_a_plain_word_reaches_the_source_of_a_generated_file(text in special_text(), shell in "[;|()$`'\" ]?") {
+        let text = text + &shell;
+        let edited = yaml::edit(GENERATED, &[(0, &json!({"image": {"tag": text}, "level": "info"}))]).unwrap();
+        if let Ok(source) = source_for(&edited, true, "b.yaml.tpl") {
+            prop_assert!(crate::evaluated::is_plain_word(&text), "{}", source);
+            prop_assert_eq!(source, TEMPLATE.replace("v1", &text));
+        }
+    }
 
     #[test]
     fn a_text_is_written_as_text_unless_a_parent_could_evaluate_it(text in special_text()) {

@@ -61,6 +61,21 @@ fn changed_part<'a>(part: &str, old: &str, new: &'a str) -> Option<&'a str> {
     })
 }
 
+/// Returns a text without the empty lines around it, and without the indentation that all of its lines have.
+pub fn unwrapped(text: &str) -> String {
+    let lines = Vec::from_iter(
+        text.trim_end()
+            .lines()
+            .skip_while(|it| it.trim().is_empty()),
+    );
+    let filled = lines.iter().filter(|it| !it.trim().is_empty());
+    let indent = filled
+        .map(|it| it.len() - it.trim_start_matches(' ').len())
+        .min()
+        .unwrap_or_default();
+    Vec::from_iter(lines.iter().map(|it| it.get(indent..).unwrap_or_default())).join("\n")
+}
+
 /// Returns whether a part of a text splits no word or number.
 fn is_whole(text: &str, start: usize, length: usize) -> bool {
     let splits = |at: usize| {

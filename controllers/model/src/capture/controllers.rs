@@ -154,6 +154,12 @@ pub(crate) const CONTROLLERS: &[Controller] = &[
         finalizers: &["argocd.argoproj.io/hook-finalizer"],
         ..NONE
     },
+    // Argo CD Image Updater: https://argocd-image-updater.readthedocs.io/en/stable/basics/update-methods/
+    Controller {
+        managers: &["argocd-image-updater*"],
+        users: &["system:serviceaccount:*argocd-image-updater*"],
+        ..NONE
+    },
     // Argo Rollouts: https://github.com/argoproj/argo-rollouts, issues 83, 448 and 4500, and utils/annotations/annotations.go
     Controller {
         managers: &["rollouts-controller"],

@@ -91,7 +91,10 @@ impl Capture {
         }
         let is_owned = folder == FolderKind::Owned;
         let omits_triggers = is_owned && (self.edits_only || self.is_for_pull);
-        let mut object = crate::sanitize::sanitize(live)?;
+        let mut object = match is_owned {
+            true => self.sanitize_owned(live)?,
+            false => crate::sanitize::sanitize(live)?,
+        };
         if omits_triggers {
             object = crate::sanitize::withhold_triggers(live, object);
         }

@@ -1,5 +1,6 @@
 //! Which changes a target captures: who counts as an editor, and what is excluded.
 
+mod applications;
 pub(crate) mod controllers;
 mod creation;
 mod event;
@@ -40,6 +41,9 @@ pub struct Capture {
     pub helm: Option<HelmValues>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub withholds_passwords: bool,
+    /// Whether `spec.appliers.watch.versions` is set. The edits of generated Applications are then captured too.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub edits_applications: bool,
     /// Set by `diff` and `pull`, which omit triggers as `capture: Edits` does.
     #[serde(skip)]
     pub is_for_pull: bool,

@@ -153,14 +153,10 @@ pub(super) fn covered_by_others(observed: &Observed) -> BTreeSet<ApplierOwner> {
         .iter()
         .flat_map(|coverage| &coverage.rows);
     let others = rows.filter(|row| !row.is_covered).filter(is_covered);
-    others.flat_map(marks_of).collect()
+    others.flat_map(Row::marks).cloned().collect()
 }
 
 /// Returns what an applier and its HelmReleases mark their objects with.
-fn marks_of(row: &Row) -> impl Iterator<Item = ApplierOwner> {
-    std::iter::once(&row.owner).chain(&row.releases).cloned()
-}
-
 fn folder_of(target: &Candidate) -> Option<(FolderPath, String)> {
     Some((
         FolderPath::new(&target.object.spec.path).ok()?,
@@ -229,6 +225,7 @@ pub(super) fn roots(observed: &Observed) -> Option<Roots> {
         held: observed.held.clone(),
         edits_shared_files: target_config::kustomize(target).edit_shared_files,
         shared_with: spec.shared_with.clone().unwrap_or_default(),
+        layout: target_config::layout(spec),
         takes_all_routes: spec.routes == Some(crds::git_target::Routes::All),
     })
 }
@@ -238,7 +235,20 @@ pub(super) fn complete(observed: &Observed, sharing: &mut Sharing) {
     if observed.subject.object.spec.appliers.is_none() {
         return;
     }
-    let mut applications = Applications {
+    let known = match &observed.findings.coverage {
+        Some(coverage) => {
+            sharing.builds = coverage.builds();
+            Applications {
+                versions_only: super::inventory::versions_only(observed, coverage),
+                ..coverage.applications()
+            }
+        }
+        None => Applications {
+            reached_namespaces: last_known::namespaces(observed),
+            ..Applications::default()
+        },
+    };
+    let applications = Applications {
         target: Some(observed.key.clone()),
         substituting: observed.findings.substituting().cloned().collect(),
         held: observed
@@ -246,33 +256,9 @@ pub(super) fn complete(observed: &Observed, sharing: &mut Sharing) {
             .iter()
             .map(|(folder, _)| folder.clone())
             .collect(),
-        ..Applications::default()
+        ..known
     };
 
-    if let Some(coverage) = &observed.findings.coverage {
-        sharing.builds = coverage
-            .rows
-            .iter()
-            .flat_map(|row| row.builds.clone())
-            .collect();
-        applications.are_known = true;
-        let plain = coverage.rows.iter().filter(|row| row.has_plain_sources);
-        applications.with_plain_sources = plain.map(|row| row.owner.clone()).collect();
-        applications.namespaces.clone_from(&coverage.namespaces);
-        applications
-            .reached_namespaces
-            .clone_from(&coverage.reached_namespaces);
-        applications.other_builds.clone_from(&coverage.other_builds);
-        applications.live = Some(Arc::clone(&coverage.live));
-        let uncovered = coverage.rows.iter().filter(|row| !row.is_covered);
-        applications.uncovered = uncovered.flat_map(marks_of).collect();
-        // A HelmRelease that has moved may still be in the inventory of its former parent.
-        for mark in coverage.covered().flat_map(marks_of) {
-            applications.uncovered.remove(&mark);
-        }
-    } else {
-        applications.reached_namespaces = last_known::namespaces(observed);
-    }
     (sharing.has_no_applier, sharing.has_only_values) = (false, false);
     sharing.applications = Some(Arc::new(applications));
 }

@@ -16,6 +16,8 @@ use source::{ItemDeclaration, RuleDeclaration};
 use super::observe::Observed;
 use super::{applications, last_known};
 
+const APPLICATION: (&str, &str) = ("argoproj.io", "Application");
+
 /// Each type with whether it is namespaced.
 type Types = BTreeSet<(TypeId, bool)>;
 
@@ -30,14 +32,31 @@ fn settings(observed: &Observed) -> Option<&InventoryWatch> {
         .as_ref()
 }
 
+/// Returns the types of which only versions, images and existing Helm values are written.
+pub(super) fn versions_only(observed: &Observed, coverage: &Coverage) -> BTreeSet<TypeId> {
+    let is_limited =
+        settings(observed).is_some_and(|it| it.versions == Some(true) && it.appliers != Some(true));
+    let has_rule = |type_id: &TypeId| observed.rules.iter().any(|rule| rule.selects(type_id));
+    coverage
+        .with_versions()
+        .filter(|it| is_limited && !has_rule(it))
+        .collect()
+}
+
 /// Returns the types that the covered appliers deploy, and that can be mirrored at all.
 fn deployed(observed: &Observed) -> Option<(&Coverage, Vec<&ServedType>)> {
     let coverage = observed.findings.coverage.as_deref()?;
-    let kinds = BTreeSet::from_iter(
+    let mut kinds = BTreeSet::from_iter(
         coverage
             .deployed()
             .map(|it| (it.group.as_str(), it.kind.as_str())),
     );
+
+    // The inventory of a parent has the set, and not its Applications.
+    let edits_versions = settings(observed).is_some_and(|it| it.versions == Some(true));
+    if edits_versions && !coverage.live.generated_by.is_empty() {
+        kinds.insert(APPLICATION);
+    }
     Some((coverage, served_types(observed, &kinds)?))
 }
 
@@ -77,7 +96,11 @@ fn followed(observed: &Observed) -> Types {
                     _ if served.sensitive => false,
                     Some(OptIn::Secrets) => false,
                     Some(OptIn::ClusterScoped) => settings.cluster_scoped == Some(true),
-                    Some(OptIn::Appliers) => settings.appliers == Some(true),
+                    Some(OptIn::Appliers) => {
+                        let has_versions = coverage.with_versions().any(|it| it == served.type_id);
+                        settings.appliers == Some(true)
+                            || (settings.versions == Some(true) && has_versions)
+                    }
                     None => true,
                 };
             if !is_wanted {

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use crds::watch_rule::WatchRuleStatus;
+use crds::watch_rule::{ResourceRule, WatchRuleStatus};
 use crds::{ClusterWatchRule, WatchRule};
 use kube::api::ObjectMeta;
-use model::{ObjectName, RuleKey};
+use model::{ObjectName, RuleKey, TypeId};
 
 use crate::object_key::NamespacedName;
 
@@ -41,6 +41,23 @@ impl Rule {
             Self::Namespaced(rule) => rule.status.as_ref(),
             Self::Cluster(rule) => rule.status.as_ref(),
         }
+    }
+
+    /// Whether it names a namespaced type, in any namespace.
+    pub(crate) fn selects(&self, type_id: &TypeId) -> bool {
+        let has = |names: &[String], name: &str| {
+            names
+                .iter()
+                .any(|it| it == "*" || it.eq_ignore_ascii_case(name))
+        };
+        let names_it = |it: &ResourceRule| {
+            has(&it.resources, &type_id.resource)
+                && it
+                    .api_groups
+                    .as_deref()
+                    .is_none_or(|all| all.is_empty() || has(all, &type_id.group))
+        };
+        matches!(self, Self::Namespaced(rule) if rule.spec.rules.iter().any(names_it))
     }
 
     /// Returns `None` only for a name that no API server would have stored.

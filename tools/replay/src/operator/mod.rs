@@ -8,7 +8,7 @@ mod chains;
 mod live;
 mod session;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ use kustomize::fidelity::divergences;
 use manifests::{Decision, FileContent, Folder, FolderVerdict, Intent, Mode, Policy, TypeCatalog};
 use model::applications::Applications;
 use model::capture::HelmValues;
-use model::{Capture, CommitId, FolderPath, Refusal, RepoPath, Sharing};
+use model::live_appliers::RepositoryLayout;
+use model::{Capture, CommitId, FolderPath, Refusal, RepoPath};
 use planning::{Helm, Live, Plan, Planner};
 use serde_json::Value;
 use toolchain::{Tool, Tools};
@@ -54,6 +55,7 @@ pub(crate) struct Options {
 pub(crate) struct Operator<'a> {
     origin: &'a Origin,
     options: Options,
+    layout: RepositoryLayout,
     index: Index,
     /// By root and destination.
     folders: BTreeMap<(String, Option<String>), Folder>,
@@ -85,17 +87,24 @@ impl Options {
         match Coverage::default().opt_in_for(&id.group, &id.kind, !id.namespace.is_empty())? {
             OptIn::Secrets => Some("Secrets"),
             OptIn::ClusterScoped => (!self.cluster_scoped).then_some("cluster-scoped kinds"),
+            // The planner refuses all but its versions.
+            OptIn::Appliers if id.role() == Some(Role::Application) => None,
             OptIn::Appliers => (!self.appliers).then_some("appliers"),
         }
     }
 }
 
 impl<'a> Operator<'a> {
-    pub(crate) fn new(origin: &'a Origin, options: Options) -> Result<Self> {
+    pub(crate) fn new(
+        origin: &'a Origin,
+        options: Options,
+        layout: RepositoryLayout,
+    ) -> Result<Self> {
         let helm = Tools::ensure(&[Tool::Helm])?.path(Tool::Helm)?.to_owned();
         Ok(Self {
             origin,
             options,
+            layout,
             index: Index::default(),
             folders: BTreeMap::new(),
             helm: helm_runner::Renderer::confined(helm),
@@ -179,6 +188,7 @@ impl<'a> Operator<'a> {
             edits_shared_files: false,
             takes_all_routes: !self.options.basic_routes,
             shared_with: site.shared_with,
+            layout: &self.layout,
             sources: &self.origin.sources(),
             is_own_source: &{
                 let origin = self.origin;
@@ -200,27 +210,15 @@ impl<'a> Operator<'a> {
 
     /// Keep this in step with what `init` writes, and with what the reconciler and the branch writer make of that.
     fn policy(&self, site: &Site<'_>, census: &Census, coverage: &Coverage) -> Policy {
-        let covered = BTreeSet::from_iter(coverage.covered().map(|row| &row.owner));
-        let shapes = census.appliers.iter().map(|listed| &listed.shape);
-        let substituting = shapes
-            .filter(|it| {
-                covered.contains(&it.owner) && it.deployments.iter().any(|it| it.substitutes)
-            })
-            .map(|shape| shape.owner.clone());
-        let plain = coverage.rows.iter().filter(|row| row.has_plain_sources);
         let applications = Applications {
-            target: None,
-            are_known: true,
-            namespaces: coverage.namespaces.clone(),
-            substituting: substituting.collect(),
-            with_plain_sources: plain.map(|row| row.owner.clone()).collect(),
-            reached_namespaces: coverage.reached_namespaces.clone(),
-            uncovered: BTreeSet::new(),
-            held: Vec::new(),
-            other_builds: coverage.other_builds.clone(),
-            live: Some(Arc::clone(&coverage.live)),
+            versions_only: coverage
+                .with_versions()
+                .filter(|_| !self.options.appliers)
+                .collect(),
+            ..coverage.applications()
         };
-        let substitutes = !applications.substituting.is_empty();
+        let sharing = coverage.sharing(census, applications);
+        let substitutes = sharing.substitutes;
 
         let mut catalog = TypeCatalog::from_iter(BUILT_IN.iter());
         for (_, object) in site.objects() {
@@ -229,21 +227,11 @@ impl<'a> Operator<'a> {
             }
         }
         let mut policy = Policy::new(FolderPath::root(), catalog);
-        let paths = coverage.covered().filter_map(|row| row.path.clone());
-        policy.sharing = Some(Sharing {
-            substitutes,
-            paths: paths.filter(|path| *path != FolderPath::root()).collect(),
-            builds: coverage
-                .rows
-                .iter()
-                .flat_map(|row| row.builds.clone())
-                .collect(),
-            applications: Some(Arc::new(applications)),
-            ..Sharing::default()
-        });
+        policy.sharing = Some(sharing);
         policy.capture = Arc::new(Capture {
             edits_only: true,
             withholds_passwords: true,
+            edits_applications: true,
             helm: Some(helm_values()),
             ..Capture::default()
         });

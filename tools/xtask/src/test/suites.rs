@@ -139,7 +139,7 @@ pub(super) static ALL: &[Shard] = &[
         Program("ip", "iproute2"), FLUX,
         Tests("e2e", "examples::flux_deploys_staging", &[]), Tests("e2e", "applications::flux::", &[]),
         Tests("e2e", "applications::recorded::edits_", &[]), Tests("e2e", "applications::rollback::", &[]),
-        Tests("e2e", "applications::helm_by_hand::", &[]),
+        Tests("e2e", "applications::helm_by_hand::", &[]), Tests("e2e", "applications::layouts::flux::", &[]),
         Tests("e2e", "guides::after_init::every_guide_", &[]), Tests("demo", "the_recording_", &[]),
     ] },
     Shard { name: "flux/renders", tier: Due, minutes: 10, crates: APPLIERS,
@@ -157,7 +157,7 @@ pub(super) static ALL: &[Shard] = &[
         Program("ip", "iproute2"), ARGO_CD,
         Tests("e2e", "examples::argocd", &[]), Tests("e2e", "guides::after_init::the_guide_works_beside_argocd", &[]),
         Tests("e2e", "applications::argocd::one_command_covers_an_app", &[]), Tests("e2e", "applications::argocd::one_command_covers_what", &[]),
-        Tests("e2e", "applications::argocd::a_chart_in_another_repository", &[]),
+        Tests("e2e", "applications::argocd::a_chart_in_another_repository", &[]), Tests("e2e", "applications::layouts::argocd::", &[]),
     ] },
     Shard { name: "argocd/renders", tier: Due, minutes: 10, crates: APPLIERS,
         about: "our renders and the readers of a file, against Argo CD", steps: &[

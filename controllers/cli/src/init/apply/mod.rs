@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::access::Login;
 use super::configuration::Configuration;
+use super::dry_run::DryRun;
 use super::grants::{Grant, List};
 use super::installation::Installation;
 use super::script::Script;
@@ -26,6 +27,7 @@ pub(super) struct Run<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) configuration: &'a Configuration,
     pub(super) setup: &'a Setup,
+    pub(super) dry_run: Option<&'a DryRun>,
     pub(super) existing: Option<&'a Installation>,
     /// Whether it would change the existing target in a way that no flag has asked for.
     pub(super) has_unrequested_changes: bool,
@@ -307,16 +309,12 @@ impl Run<'_> {
 
     /// Prints what the operator covers, which depends on its permissions too.
     fn list_coverage(&self) {
-        let target = self
-            .read_target()
-            .ok()
-            .filter(|target| target.spec.appliers.is_some());
-        let lines = coverage::listing(
-            &target
-                .as_ref()
-                .map(crate::status::entries_of)
-                .unwrap_or_default(),
-        );
+        let Some((target, dry_run)) = self.read_target().ok().zip(self.dry_run) else {
+            return;
+        };
+
+        let entries = dry_run.add_to(crate::status::entries_of(&target), self.cluster, &target);
+        let lines = coverage::listing(&entries);
         if !lines.is_empty() {
             complain(&String::from_iter(lines.iter().map(|line| {
                 format!("\n{}", line.replace(char::is_control, " "))

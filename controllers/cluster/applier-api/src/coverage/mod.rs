@@ -4,6 +4,7 @@ mod generated;
 mod lineage;
 mod objects;
 mod roots;
+mod settings;
 mod sharing;
 #[cfg(test)]
 mod tests;
@@ -13,7 +14,7 @@ use std::sync::Arc;
 
 use deployed::{ChartRenderer, Deployment, Index, OtherRoot, OwnSources, Source};
 use model::applier_build::Decryption;
-use model::live_appliers::LiveAppliers;
+use model::live_appliers::{LiveAppliers, RepositoryLayout};
 use model::{ApplierBuild, ApplierOwner, CommitId, FileTree, Files, FolderPath, ReadError};
 
 use self::lineage::{Descent, descents};
@@ -35,6 +36,7 @@ pub struct Rules<'a> {
     pub edits_shared_files: bool,
     /// The value of `spec.appliers.sharedWith`.
     pub shared_with: &'a [String],
+    pub layout: &'a RepositoryLayout,
     pub takes_all_routes: bool,
     /// Which sources in the repository's documents get the target's commits.
     pub sources: &'a OwnSources,
@@ -173,6 +175,9 @@ impl Rules<'_> {
         let mut live = LiveAppliers {
             is_complete: true,
             shared_with: self.shared_with.to_vec(),
+            layout: self.layout.clone(),
+            generated_by: census
+                .generated_by(|it| counts_as_reader(it, descents.get(&Name::from(&it.applier)))),
             takes_all_routes: self.takes_all_routes,
             parent_of: census.parents(|it| descents.contains_key(&Name::from(&it.applier))),
             ..LiveAppliers::default()

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use model::TypeId;
+
 use super::{Coverage, Row};
 use crate::census::{Deployed, OCI_REPOSITORY};
 
@@ -111,6 +113,22 @@ impl Coverage {
             _ => false,
         };
         is_applier.then_some(OptIn::Appliers)
+    }
+
+    /// Returns the types that need [`OptIn::Appliers`], and whose versions people edit.
+    pub fn with_versions(&self) -> impl Iterator<Item = TypeId> {
+        let all = [
+            ("argoproj.io", "Application", "applications"),
+            (
+                "source.toolkit.fluxcd.io",
+                OCI_REPOSITORY,
+                "ocirepositories",
+            ),
+        ];
+        let appliers = all
+            .into_iter()
+            .filter(|(group, kind, _)| self.opt_in_for(group, kind, true).is_some());
+        appliers.map(|(group, _, resource)| TypeId::new(group, resource))
     }
 
     /// Counts the objects of a covered applier whose edits are not written. `undocumented` of the watched ones have no

@@ -7,6 +7,7 @@ use std::time::Duration;
 use applier_api::census::{Census, Listed};
 use applier_api::client::Api;
 use applier_api::coverage::{ClusterNames, Coverage, Row, Rules};
+use model::live_appliers::RepositoryLayout;
 use model::observation::{ApplierState, Reading};
 use model::{ApplierOwner, ApplierRole, CommitId, FileTree, FolderPath};
 use tokio::time::Instant;
@@ -31,6 +32,7 @@ pub struct Roots {
     pub held: Vec<(FolderPath, String)>,
     pub edits_shared_files: bool,
     pub shared_with: Vec<String>,
+    pub layout: RepositoryLayout,
     pub takes_all_routes: bool,
 }
 
@@ -212,6 +214,7 @@ impl Observer {
                 edits_helm_values: subject.edits_helm_values,
                 edits_shared_files: roots.edits_shared_files,
                 shared_with: &roots.shared_with,
+                layout: &roots.layout,
                 takes_all_routes: roots.takes_all_routes,
                 sources: &inspection.sources(),
                 files_at: &|commit| base.files_at(commit),

@@ -4,7 +4,7 @@ use model::live_appliers::ChartRelease;
 use model::{ApplierBuild, FileTree, FolderPath, ReadError};
 use serde_json::{Value, json};
 
-use super::unknown::{INSTANCE, UNKNOWN, directories_matching};
+use super::unknown::{INSTANCE, UNKNOWN, directories_matching, is_pattern};
 use super::{Ancestors, Applier, Document, Expander, items, text};
 use crate::index::source_of;
 use crate::reach::kustomization_in;
@@ -33,26 +33,46 @@ impl Expander<'_, '_> {
         ancestors: &Ancestors<'_>,
     ) -> Result<Option<Applier>, ReadError> {
         let object = &document.object;
-        let (owner, deployments, release) = match type_of(object) {
-            KUSTOMIZATION => {
+        let application = (type_of(object) == APPLICATION).then(|| Application::read(object));
+        let (owner, deployments) = match &application {
+            Some(application) => (application.owner(), application.deployments()),
+            None if type_of(object) == KUSTOMIZATION => {
                 let kustomization = Kustomization::read(object);
                 let source = source_of(&kustomization, |kind, name| {
                     self.sources_for((document, &kustomization), ancestors, kind, name)
                 });
                 let deployment = source.map(|source| kustomization.deployment(&source));
-                (kustomization.owner(), Vec::from_iter(deployment), None)
+                (kustomization.owner(), Vec::from_iter(deployment))
             }
-            APPLICATION => {
-                let application = Application::read(object);
-                let release = self.release_of(&application);
-                (application.owner(), application.deployments(), release)
-            }
-            _ => return Ok(None),
+            None => return Ok(None),
         };
+
+        let sources = || deployments.iter().flat_map(|it| &it.source);
+        let others = sources().filter(|it| self.sources.has_repository_of(it) && !self.is_own(it));
+        self.other_revisions
+            .extend(Vec::from_iter(others.map(|it| it.branch.clone())));
+        let is_elsewhere =
+            !sources().any(|it| self.is_own(it)) && sources().any(|it| self.is_separate(it));
+        let has_our_paths = |source: &Source| match is_elsewhere {
+            true => self.is_separate(source),
+            false => self.is_own(source),
+        };
+        let release = application.and_then(|it| self.release_of(&it, &has_our_paths));
+        let builds = Vec::from_iter(deployments.iter().filter_map(|deployment| {
+            match is_elsewhere {
+                true => deployment
+                    .build
+                    .as_ref()
+                    .ok()
+                    .filter(|_| deployment.source.as_ref().is_some_and(has_our_paths)),
+                false => self.own_build(deployment),
+            }
+        }));
 
         let dependencies = items(&object["spec"]["dependsOn"]).iter();
         let mut applier = Applier {
             file: document.file.clone(),
+            is_elsewhere,
             release,
             parameters: parameters_of(object),
             dependencies: dependencies
@@ -60,10 +80,8 @@ impl Expander<'_, '_> {
                 .collect(),
             ..Applier::new(owner)
         };
-        for deployment in &deployments {
-            if let Some(build) = self.own_build(deployment) {
-                self.add_build(&mut applier, build)?;
-            }
+        for build in builds {
+            self.add_build(&mut applier, build)?;
         }
         Ok((!applier.builds.is_empty() || applier.release.is_some()).then_some(applier))
     }
@@ -108,6 +126,34 @@ impl Expander<'_, '_> {
             && self.sources.is_followed_by(source)
     }
 
+    /// Whether a source has the same layout, and is known to get none of our commits.
+    fn is_separate(&self, source: &Source) -> bool {
+        let is_other_branch = self.sources.has_repository_of(source)
+            && self.separate_branches.contains(&source.branch);
+        is_other_branch || self.foreign_root.as_ref() == Some(source)
+    }
+
+    /// Returns the source beside a root's Kustomization, if that is another repository for certain.
+    pub(super) fn foreign_source(
+        &self,
+        root: &Document,
+        ancestors: &Ancestors<'_>,
+    ) -> Option<Source> {
+        let source = |object: &Value| GitRepository::read(object).spec.source();
+        let name = &root.object["spec"]["sourceRef"]["name"];
+        let is_its =
+            |it: &&&Value| it["kind"] == "GitRepository" && it["metadata"]["name"] == *name;
+        let own = source(ancestors.sources.iter().find(is_its)?);
+
+        // Otherwise the documents may know our repository by another URL than the cluster does.
+        let mut all = self
+            .scan
+            .nearest_first("GitRepository", None, None)
+            .into_iter();
+        let is_ours_named = all.any(|it| self.sources.has_repository_of(&source(it)));
+        (is_ours_named && self.sources.is_no_mirror(&own)).then_some(own)
+    }
+
     fn own_build<'d>(&self, deployment: &'d Deployment) -> Option<&'d ApplierBuild> {
         let build = deployment.build.as_ref().ok()?;
         // Every repository has a top directory, and any fits a placeholder, so these paths are no evidence for ours.
@@ -148,8 +194,12 @@ impl Expander<'_, '_> {
     }
 
     /// Returns `None` also if a values file is missing, because Argo CD then deploys nothing.
-    fn release_of(&self, application: &Application) -> Option<ChartRelease> {
-        let mut release = application.release(self.tree, &|source| self.is_own(source))?;
+    fn release_of(
+        &self,
+        application: &Application,
+        is_own: &dyn Fn(&Source) -> bool,
+    ) -> Option<ChartRelease> {
+        let mut release = application.release(self.tree, is_own)?;
         release
             .values_files
             .retain(|file| !file.as_str().contains(INSTANCE));
@@ -161,9 +211,8 @@ impl Expander<'_, '_> {
             .sources()
             .filter_map(|(_, source)| source.helm.as_ref());
         let may_lack_files = options.any(|helm| helm.ignores_missing_files);
-        let is_missing = |file: &model::RepoPath| {
-            !file.as_str().contains(UNKNOWN) && self.tree.files.get(file).is_none()
-        };
+        let is_missing =
+            |file: &model::RepoPath| !is_pattern(file) && self.tree.files.get(file).is_none();
         (may_lack_files || !release.values_files.iter().any(is_missing)).then_some(release)
     }
 }

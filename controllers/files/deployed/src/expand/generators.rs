@@ -38,6 +38,8 @@ pub(super) struct Generators<'a> {
     pub(super) inputs: &'a mut BTreeSet<RepoPath>,
     /// The work so far, in elements. A selector can discard any number of them.
     pub(super) steps: &'a mut usize,
+    /// Set once something else than a list of clusters is outside of Git, such as pull requests.
+    pub(super) has_other_provider: &'a mut bool,
 }
 
 impl Generators<'_> {
@@ -58,6 +60,10 @@ impl Generators<'_> {
             "merge" if depth < MAX_DEPTH => self.merged(spec, depth + 1)?,
             _ => vec![outside_of_git(kind, spec)],
         };
+        let combines = matches!(kind.as_str(), "matrix" | "merge") && depth < MAX_DEPTH;
+        *self.has_other_provider |=
+            !combines && kind != "clusters" && elements.iter().any(|it| it.is_open);
+
         *self.steps += 1 + elements.len();
         if elements.len() > MAX_DEPLOYMENTS || self.is_exhausted() {
             *self.steps = MAX_STEPS + 1;

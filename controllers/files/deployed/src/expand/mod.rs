@@ -1,15 +1,17 @@
 //! Follows an applier to the appliers that it deploys, as Flux or Argo CD would.
 //!
 //! `builds` and `charts` render a parent, and `variables` substitutes Flux's tokens in the result. `sets` expands
-//! ApplicationSets and ResourceSets, with `generators`, `template` and `helpers`. `describe` finds what each applier reads.
-//! What Git does not give is an `unknown` placeholder. `cache` keeps results for the next commit.
+//! ApplicationSets and ResourceSets, with `generators`, `template` and `helpers`, and `set_files` says which files they rule out. `describe` finds what each applier reads.
+//! What Git does not give is an `unknown` placeholder. `clusters` replaces it by the live instances of a set. `cache` keeps results for the next commit.
 
 mod builds;
 pub(crate) mod cache;
 pub(crate) mod charts;
+pub(crate) mod clusters;
 mod describe;
 mod generators;
 mod helpers;
+mod set_files;
 pub(crate) mod sets;
 mod template;
 pub(crate) mod unknown;
@@ -26,13 +28,14 @@ use self::cache::Cache;
 pub use self::charts::{ChartError, ChartRenderer, ChartRequest};
 pub(crate) use self::describe::is_chart;
 pub use self::describe::parameters_of;
+pub(crate) use self::set_files::SetFiles;
 pub use self::sets::generated_by;
 use self::variables::{Variables, has_token};
 use crate::index::{APPLICATION_SET, RESOURCE_SET, Scan, is_source};
 use crate::spec::argocd::APPLICATION;
 use crate::spec::flux::KUSTOMIZATION;
 use crate::spec::{Pairs, type_of};
-use crate::{OwnSources, Reach, name_of};
+use crate::{OwnSources, Reach, Source, name_of};
 
 /// A tenant can commit an applier's document, so these bound the work for one commit.
 const MAX_DEPLOYMENTS: usize = 20_000;
@@ -65,6 +68,10 @@ pub(crate) struct Applier {
     pub(crate) dependencies: Vec<String>,
     /// Whether it stands for any number of deployments.
     pub(crate) is_open: bool,
+    /// The name of its ApplicationSet, if it is open only for the clusters that Argo CD knows.
+    pub(crate) cluster_set: Option<String>,
+    /// Whether it reads the files of these paths from a separate branch, or from another repository.
+    pub(crate) is_elsewhere: bool,
     pub(crate) has_unknown_path: bool,
     /// Whether a descendant is live, although it is not known to be itself.
     pub(crate) is_above_live: bool,
@@ -96,6 +103,13 @@ pub(crate) struct Expander<'a, 'h> {
     /// Why a later attempt may find more.
     pub(crate) pending: Option<String>,
     pub(crate) unresolved: BTreeSet<String>,
+    /// The branches that never get our commits.
+    pub(crate) separate_branches: BTreeSet<String>,
+    /// The source of the root that is being followed, if that is in another repository.
+    foreign_root: Option<Source>,
+    /// The other branches or tags of the repository that appliers follow.
+    pub(crate) other_revisions: BTreeSet<String>,
+    pub(crate) set_files: SetFiles,
 }
 
 impl Applier {
@@ -106,6 +120,8 @@ impl Applier {
             is_generated: false,
             generator_files: Vec::new(),
             builds: Vec::new(),
+            cluster_set: None,
+            is_elsewhere: false,
             release: None,
             parameters: Value::Null,
             dependencies: Vec::new(),
@@ -174,6 +190,10 @@ impl<'a, 'h> Expander<'a, 'h> {
             lacks_helm: false,
             pending: None,
             unresolved: BTreeSet::new(),
+            separate_branches: BTreeSet::new(),
+            foreign_root: None,
+            other_revisions: BTreeSet::new(),
+            set_files: SetFiles::default(),
         }
     }
 
@@ -227,15 +247,32 @@ impl<'a, 'h> Expander<'a, 'h> {
                 file: document.file.clone(),
                 object,
             };
-            if let Some(mut applier) = self.describe(&document, &ancestors)?
-                && let Some(file) = &document.file
-                && applier.builds.iter().any(|reach| reach.reads_file(file))
-            {
-                applier.children = self.children(&applier, Some(&ancestors), &mut |_| false)?;
+            self.foreign_root = self.foreign_source(&document, &ancestors);
+            let applier = self.with_own_document(&document, &ancestors);
+            self.foreign_root = None;
+            if let Some(applier) = applier? {
                 return Ok(Some(applier));
             }
         }
         Ok(None)
+    }
+
+    /// Returns the applier of a document with its descendants, if it deploys that document.
+    fn with_own_document(
+        &mut self,
+        document: &Document,
+        ancestors: &Ancestors<'_>,
+    ) -> Result<Option<Applier>, ReadError> {
+        let (Some(mut applier), Some(file)) = (self.describe(document, ancestors)?, &document.file)
+        else {
+            return Ok(None);
+        };
+        if !applier.builds.iter().any(|reach| reach.reads_file(file)) {
+            return Ok(None);
+        }
+
+        applier.children = self.children(&applier, Some(ancestors), &mut |_| false)?;
+        Ok(Some(applier))
     }
 
     /// Returns the appliers that one deploys, with their descendants. `is_live` takes out a child before it is followed.
@@ -328,10 +365,13 @@ impl<'a, 'h> Expander<'a, 'h> {
 
         let mut appliers = Vec::new();
         for sibling in &siblings {
-            let is_open = sibling.is_open || parent.is_some_and(|it| it.is_open);
-            if (is_open || !is_live(sibling)) && !ancestors.has(sibling) {
+            let has_open_parent = parent.is_some_and(|it| it.is_open);
+            let may_be_live =
+                !has_open_parent && (!sibling.is_open || sibling.cluster_set.is_some());
+            if !(may_be_live && is_live(sibling)) && !ancestors.has(sibling) {
                 let mut applier = Applier {
-                    is_open,
+                    is_open: sibling.is_open || has_open_parent,
+                    cluster_set: sibling.cluster_set.clone().filter(|_| !has_open_parent),
                     ..sibling.clone()
                 };
                 applier.children = self.children(&applier, Some(&ancestors), &mut |_| false)?;
@@ -364,6 +404,9 @@ impl<'a, 'h> Expander<'a, 'h> {
             RESOURCE_SET => sets::of_resource_set(&document.object),
             _ => return Ok(Vec::new()),
         };
+        self.set_files.add(document, &expansion, self.scan);
+        let name = text(&document.object["metadata"]["name"]);
+        let cluster_set = expansion.lacks_only_clusters().then(|| name.to_owned());
         self.cache.watched_files.extend(expansion.inputs);
         self.deployments += expansion.objects.len();
         if self.deployments > MAX_DEPLOYMENTS || expansion.is_too_large {
@@ -398,6 +441,7 @@ impl<'a, 'h> Expander<'a, 'h> {
                 is_generated: true,
                 generator_files,
                 is_open,
+                cluster_set: cluster_set.clone().filter(|_| is_open),
                 ..it
             }));
         }

@@ -20,8 +20,23 @@ pub(crate) struct Expansion {
     /// Whether any action could not be evaluated.
     pub(crate) has_unknown_value: bool,
     pub(crate) is_too_large: bool,
+    /// Whether something else than a list of clusters is outside of Git.
+    has_other_provider: bool,
     /// The files whose content gives parameters.
     pub(super) inputs: BTreeSet<RepoPath>,
+}
+
+impl Expansion {
+    /// Whether Git gives all that the set generates.
+    pub(crate) fn is_exact(&self) -> bool {
+        let has_open = self.objects.iter().any(|it| it.is_open);
+        !(self.is_partial || self.is_too_large || self.has_unknown_value || has_open)
+    }
+
+    /// Whether the clusters that Argo CD knows are its only input from outside of Git.
+    pub(crate) fn lacks_only_clusters(&self) -> bool {
+        !self.has_other_provider && !self.is_too_large && self.objects.iter().any(|it| it.is_open)
+    }
 }
 
 /// One object of a set.
@@ -81,6 +96,7 @@ pub(crate) fn of_application_set(
             syntax,
             inputs: &mut expansion.inputs,
             steps: &mut steps,
+            has_other_provider: &mut expansion.has_other_provider,
         };
 
         for Element {
@@ -145,6 +161,7 @@ pub(crate) fn of_resource_set(set: &Value) -> Expansion {
     if !items(&spec["inputsFrom"]).is_empty() {
         let provided = json!({UNKNOWN: UNKNOWN, "id": INSTANCE, "sha": INSTANCE, "branch": INSTANCE, "tag": INSTANCE});
         inputs.push((provided, true));
+        expansion.has_other_provider = true;
     }
     if inputs.is_empty() {
         inputs.push((json!({}), false));

@@ -40,13 +40,44 @@ pub(crate) fn directories_matching(files: &Files, pattern: &FolderPath) -> Vec<F
     found
 }
 
-/// Returns the files that a path may name.
+/// Whether a path has a placeholder, or is a glob.
+pub(crate) fn is_pattern(path: &RepoPath) -> bool {
+    path.as_str().contains(['*', '?', '['])
+}
+
+/// Returns the files that a path may name. In doubt, a file counts.
 pub(crate) fn files_matching(tree: FileTree<'_>, pattern: &RepoPath) -> Vec<RepoPath> {
-    if !pattern.as_str().contains(UNKNOWN) {
+    if !is_pattern(pattern) {
         return vec![pattern.clone()];
     }
-    let mut found = files_below(tree.files, &fixed_part(&pattern.parent()));
-    found.retain(|file| wildcard::matches(pattern.as_str(), file.as_str()));
+    matching(
+        tree.files,
+        &pattern.parent(),
+        &pattern.as_str().replace("**/", "*"),
+        true,
+    )
+}
+
+/// Returns the files of a glob in `valueFiles`, in Argo CD's order. `None` if that order is not known.
+pub fn glob_matches(files: &Files, pattern: &RepoPath) -> Option<Vec<RepoPath>> {
+    if !is_pattern(pattern) {
+        return Some(vec![pattern.clone()]);
+    }
+
+    let mut found = matching(files, &pattern.parent(), pattern.as_str(), false);
+    found.sort_by(|one, other| one.parts().cmp(other.parts()));
+    (!pattern.as_str().contains("**") && !pattern.as_str().contains('{')).then_some(found)
+}
+
+fn matching(
+    files: &Files,
+    directory: &FolderPath,
+    pattern: &str,
+    spans_levels: bool,
+) -> Vec<RepoPath> {
+    let glob = crate::filter::glob(pattern, spans_levels);
+    let mut found = files_below(files, &fixed_part(directory));
+    found.retain(|file| glob.as_ref().is_some_and(|it| it.is_match(file.as_str())));
     found
 }
 

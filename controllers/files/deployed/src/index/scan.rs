@@ -1,10 +1,11 @@
 //! Reads each file of a repository once, for what it says about deployments.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use kustomize::FILE_NAMES;
 use model::{FileTree, Files, FolderPath, ReadError, RepoPath};
+use regex::Regex;
 use serde_json::Value;
 
 use crate::expand::Document;
@@ -45,6 +46,7 @@ pub(crate) struct Scan {
     sources: DocumentsByFile,
     /// The templates of charts that seem to give appliers.
     applier_templates: BTreeSet<RepoPath>,
+    pub(crate) files_with_config_maps: BTreeSet<RepoPath>,
     pub(crate) facts: Arc<Facts>,
 }
 
@@ -53,6 +55,8 @@ pub(crate) struct Scan {
 pub(crate) struct Facts {
     pub(crate) generated: GeneratedFiles,
     pub(crate) releases: BTreeMap<RepoPath, Vec<ReleaseDocument>>,
+    /// The paths of YAML files that a script or a tool's configuration names. A `*` stands for a variable.
+    pub(crate) mentions: BTreeMap<RepoPath, BTreeSet<String>>,
 }
 
 impl Scan {
@@ -62,8 +66,10 @@ impl Scan {
         let (mut changes, mut has_other_facts) = (Vec::new(), false);
         for change in tree.files.changes_since(&before) {
             let file = change.path;
-            let is_wanted =
-                is_yaml(&file) || GeneratedFiles::needs_text(&file) || is_template(&file);
+            let is_wanted = is_yaml(&file)
+                || GeneratedFiles::needs_text(&file)
+                || is_template(&file)
+                || is_script(&file);
             let text = match is_wanted {
                 true => read_text(tree, &file)?.unwrap_or_default(),
                 false => String::new(),
@@ -123,7 +129,25 @@ impl Scan {
         if has_other_marks {
             Arc::make_mut(&mut self.facts).generated.update(file, text);
         }
-        has_other_releases || has_other_marks
+        let mentions = mentions_in(file, text);
+        let has_other_mentions =
+            self.facts.mentions.get(file).unwrap_or(&BTreeSet::new()) != &mentions;
+        if has_other_mentions {
+            Arc::make_mut(&mut self.facts)
+                .mentions
+                .insert(file.clone(), mentions);
+        }
+
+        // A new file is a reason to search again anyway, and a ConfigMap seldom joins an old one.
+        match text
+            .lines()
+            .any(|line| line.trim_end() == "kind: ConfigMap")
+        {
+            true => self.files_with_config_maps.insert(file.clone()),
+            false => self.files_with_config_maps.remove(file),
+        };
+
+        has_other_releases || has_other_marks || has_other_mentions
     }
 
     /// Returns the files with the document of an applier or a set.
@@ -246,6 +270,51 @@ pub(super) fn of_kinds<'a>(
 
 fn is_yaml(file: &RepoPath) -> bool {
     matches!(file.file_name().rsplit_once('.'), Some((_, "yaml" | "yml")))
+}
+
+fn is_script(file: &RepoPath) -> bool {
+    let name = file.file_name();
+    let extension = name.rsplit_once('.').map(|(_, it)| it);
+    matches!(name, "Makefile" | "Jenkinsfile" | "Justfile" | "justfile")
+        || matches!(
+            extension,
+            Some("sh" | "bash" | "mk" | "tf" | "hcl" | "gotmpl")
+        )
+}
+
+/// A variable of a shell, of Make or of a template.
+static VARIABLE: LazyLock<Option<Regex>> =
+    LazyLock::new(|| Regex::new(r"\$?\{\{.*?\}\}|\$\{.*?\}|\$\(.*?\)|\$\w+").ok());
+
+/// The references of manifests and kustomizations are followed instead.
+fn mentions_in(file: &RepoPath, text: &str) -> BTreeSet<String> {
+    if text.contains("apiVersion:") && is_yaml(file) || FILE_NAMES.contains(&file.file_name()) {
+        return BTreeSet::new();
+    }
+
+    let is_in_path = |letter: char| letter.is_alphanumeric() || "._-/*".contains(letter);
+    let lines = text
+        .lines()
+        .filter(|it| it.contains(".y") && !it.trim_start().starts_with('#'));
+    let lines = lines.map(|line| {
+        let line = line.replace('*', " ");
+        VARIABLE
+            .as_ref()
+            .map_or_else(String::new, |it| it.replace_all(&line, "*").into_owned())
+    });
+
+    let words =
+        lines.flat_map(|line| Vec::from_iter(line.split(|it| !is_in_path(it)).map(str::to_owned)));
+    let names_some = |path: &String| {
+        let stem = path
+            .strip_suffix(".yaml")
+            .or_else(|| path.strip_suffix(".yml"));
+        stem.is_some_and(|it| it.contains(char::is_alphanumeric))
+    };
+    words
+        .filter(names_some)
+        .map(|it| it.trim_start_matches(['.', '/']).to_owned())
+        .collect()
 }
 
 fn is_template(file: &RepoPath) -> bool {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use model::RepoPath;
+use model::live_appliers::GeneratedFile;
 
 use super::graph::{Consent, Graph, Kind};
 
@@ -45,13 +46,37 @@ pub struct Obstacle {
     pub roots: Vec<String>,
 }
 
+impl Obstacle {
+    /// Says that a change belongs into the source of a file.
+    pub fn of_generated(
+        GeneratedFile {
+            path,
+            source,
+            edits_source,
+        }: &GeneratedFile,
+    ) -> Self {
+        let mut remedy = format!("make the change in {source}");
+        if !edits_source {
+            remedy += &format!(
+                "; to let an edit change a tag or a number in both files, run init --apply --edit-source={path}"
+            );
+        }
+
+        Self {
+            file: path.clone(),
+            cause: format!("is generated from {source}"),
+            is_generated: true,
+            remedy,
+            roots: Vec::new(),
+        }
+    }
+}
+
 /// The other deployments that read one file.
 pub struct Others {
     pub(super) graph: Arc<Graph>,
     pub(super) file: RepoPath,
     pub(super) all: Vec<Other>,
-    /// What marks the file as generated.
-    pub(super) generated: Option<&'static str>,
     /// Whether the warning of a target for one folder covers those that deploy the same build.
     pub(super) is_warned_of: bool,
     /// Whether the edited deployment is not known, and so may be among them.
@@ -73,14 +98,8 @@ pub(super) struct Other {
 
 impl Others {
     pub fn access(&self, permission: Permission) -> Access {
-        if let Some(mark) = self.generated {
-            return Access::Closed(Obstacle {
-                file: self.file.clone(),
-                cause: format!("is generated: {mark}"),
-                is_generated: true,
-                remedy: "change the input of what generates it; if people edit it, give it -linguist-generated in .gitattributes".to_owned(),
-                roots: Vec::new(),
-            });
+        if let Some(obstacle) = self.obstacle_of_generator() {
+            return Access::Closed(obstacle);
         }
 
         let is_warned_of = self.is_warned_of && !permission.covers_appliers;
@@ -97,6 +116,24 @@ impl Others {
             Access::LastResort
         } else {
             Access::ReadByOthers
+        }
+    }
+
+    /// Returns the source of the file, if it is known to have one.
+    pub fn generated_from(&self) -> Option<&GeneratedFile> {
+        self.graph.generated_from(&self.file)
+    }
+
+    fn obstacle_of_generator(&self) -> Option<Obstacle> {
+        match self.generated_from() {
+            Some(generated) => (!generated.edits_source).then(|| Obstacle::of_generated(generated)),
+            None => Some(Obstacle {
+                file: self.file.clone(),
+                cause: format!("is generated: {}", self.graph.facts.generated.mark_of(&self.file)?),
+                is_generated: true,
+                remedy: "change the input of what generates it; if people edit it, give it -linguist-generated in .gitattributes".to_owned(),
+                roots: Vec::new(),
+            }),
         }
     }
 

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use model::live_appliers::{ChartRelease, LiveAppliers, Parameters};
+use model::live_appliers::{ChartRelease, LiveAppliers, Parameters, RepositoryLayout};
 use model::{ApplierOwner, FolderPath, ReadError, RepoPath};
 
 use super::live::Live;
 use super::roots::Search;
+use super::variables::{self, VariableSources};
 use crate::expand::unknown::files_matching;
-use crate::expand::{Applier, Documents, Expander};
+use crate::expand::{Applier, Documents, Expander, SetFiles};
 use crate::index::Facts;
 use crate::{OwnSources, Positions, Reach};
 
@@ -102,6 +103,14 @@ pub(crate) struct Graph {
     pub(super) pending: Option<String>,
     pub(super) facts: Arc<Facts>,
     pub(super) shared_with: Vec<String>,
+    pub(super) layout: RepositoryLayout,
+    /// The other branches or tags of the repository that its appliers follow.
+    pub(super) other_revisions: BTreeSet<String>,
+    pub(super) set_files: SetFiles,
+    /// The live Applications of each ApplicationSet.
+    pub(super) generated_by: Arc<BTreeMap<String, Vec<ApplierOwner>>>,
+    pub(super) variable_sources: VariableSources,
+    pub(super) foreign_variable_sources: BTreeSet<Option<String>>,
     /// The entries of `sharedWith` that name a root.
     pub(super) used_entries: BTreeSet<String>,
 }
@@ -143,6 +152,9 @@ impl Graph {
         expander: &mut Expander<'_, '_>,
         view: &LiveAppliers,
     ) -> Result<Self, ReadError> {
+        expander
+            .separate_branches
+            .clone_from(&view.layout.separate_branches);
         let mut live = Live::resolve(expander, view)?;
         let mut search = Search::default();
         for applier in &live.appliers {
@@ -154,6 +166,12 @@ impl Graph {
         let mut graph = Self {
             facts: Arc::clone(&expander.scan.facts),
             shared_with: view.shared_with.clone(),
+            layout: view.layout.clone(),
+            other_revisions: std::mem::take(&mut expander.other_revisions),
+            set_files: std::mem::take(&mut expander.set_files),
+            generated_by: Arc::new(view.generated_by.clone()),
+            foreign_variable_sources: view.foreign_variable_sources.clone(),
+            variable_sources: variables::find(expander, &live.appliers)?,
             named: search.named,
             has_all_live: view.is_complete,
             parent_of: view.parent_of.clone(),
@@ -242,7 +260,8 @@ impl Graph {
             self.add_applier(expander, applier, origin, false);
         }
         // A set that Git does not resolve has no cluster of its own.
-        if matches!(origin.kind, Kind::Cluster | Kind::Presumed) && !top.is_open {
+        let reads_branch = top.with_descendants().iter().any(|it| !it.is_elsewhere);
+        if matches!(origin.kind, Kind::Cluster | Kind::Presumed) && !top.is_open && reads_branch {
             self.other_roots
                 .extend(origin.names.first().map(|name| (origin.kind, name.clone())));
         }
@@ -255,6 +274,10 @@ impl Graph {
         origin: &Origin,
         is_live: bool,
     ) {
+        if applier.is_elsewhere {
+            return;
+        }
+
         for reach in &applier.builds {
             self.add(applier, origin, Reads::Build(Arc::clone(reach)), is_live);
         }

@@ -1,13 +1,13 @@
 //! Matches the appliers that Git gives with the live ones. Each live applier stands for one of them.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use model::live_appliers::{ChartRelease, LiveAppliers};
 use model::{ApplierOwner, ReadError, RepoPath, wildcard};
 
 use super::roots::Root;
-use crate::expand::unknown::UNKNOWN;
+use crate::expand::unknown::{INSTANCE, UNKNOWN};
 use crate::expand::{Applier, Expander, is_chart};
 use crate::name_of;
 
@@ -19,6 +19,8 @@ pub(super) struct Live<'a> {
     /// The live parent of each that has its document in that parent's files.
     pub(super) parents: BTreeMap<ApplierOwner, ApplierOwner>,
     is_matched: Vec<bool>,
+    /// The ApplicationSets whose live Applications stand for a document.
+    matched_sets: BTreeSet<String>,
 }
 
 impl<'a> Live<'a> {
@@ -33,6 +35,7 @@ impl<'a> Live<'a> {
             by_name: HashMap::new(),
             parents: BTreeMap::new(),
             is_matched: Vec::new(),
+            matched_sets: BTreeSet::new(),
         };
         for build in &view.builds {
             let applier = live.entry(&build.owner);
@@ -89,6 +92,10 @@ impl<'a> Live<'a> {
         }
 
         expander.children(&parent, None, &mut |child| {
+            if child.is_open {
+                return is_local && self.take_instances(child);
+            }
+
             // A name is unique in a cluster, and the path of a document may be ahead of the live one.
             let has_known_name = !name_of(&child.owner).contains(UNKNOWN);
             let mut same = self.namesakes(child);
@@ -112,6 +119,33 @@ impl<'a> Live<'a> {
         self.appliers[position].is_generated = document.is_generated;
         let files = &mut self.appliers[position].generator_files;
         files.clone_from(&document.generator_files);
+    }
+
+    /// Lets the live Applications of a cluster generator stand for its document, if all of them are listed.
+    fn take_instances(&mut self, document: &Applier) -> bool {
+        let view = self.view;
+        let set = document.cluster_set.as_ref();
+        let Some((set, instances)) = set.and_then(|it| view.generated_by.get_key_value(it)) else {
+            return false;
+        };
+
+        let pattern = name_of(&document.owner).replace(INSTANCE, UNKNOWN);
+        for instance in instances
+            .iter()
+            .filter(|it| wildcard::matches(&pattern, name_of(it)))
+        {
+            let mut namesakes = self
+                .by_name
+                .get(name_of(instance))
+                .into_iter()
+                .flatten()
+                .copied();
+            if let Some(position) = namesakes.find(|it| self.appliers[*it].owner == *instance) {
+                self.record(position, document);
+            }
+        }
+        self.matched_sets.insert(set.clone());
+        true
     }
 
     /// Takes the live appliers out of the roots. Each root that had one is this cluster's.
@@ -141,13 +175,32 @@ impl<'a> Live<'a> {
         order.sort_by_key(|position| fits[*position]);
 
         let names = Vec::from_iter(roots.iter().map(|root| root.origin.names.first().cloned()));
+        // A set that a second root deploys too has instances that are not listed.
+        let mut seen = self.matched_sets.clone();
+        let of_root = |root: &Root| {
+            BTreeSet::from_iter(root.appliers.iter().filter_map(|it| it.cluster_set.clone()))
+        };
+        let repeated = BTreeSet::from_iter(
+            roots
+                .iter()
+                .flat_map(of_root)
+                .filter(|set| !seen.insert(set.clone())),
+        );
+
         let mut chosen: Vec<(usize, Vec<usize>)> = Vec::new();
         for position in order {
             let available = Vec::from_iter(self.is_matched.iter().map(|it| !it));
             let root = &mut roots[position];
             let all = root.appliers.iter().flat_map(Applier::with_descendants);
             let wanted = Vec::from_iter(all.flat_map(|it| self.copies(it)));
-            root.is_own = self.take(&mut root.appliers, &available);
+            let count = root.appliers.len();
+            root.appliers.retain(|it| {
+                it.cluster_set
+                    .as_ref()
+                    .is_none_or(|set| repeated.contains(set))
+                    || !self.take_instances(it)
+            });
+            root.is_own = (root.appliers.len() < count) | self.take(&mut root.appliers, &available);
 
             if root.is_own {
                 // What installs a cluster often lists documents that its appliers then manage.
@@ -185,7 +238,8 @@ impl<'a> Live<'a> {
     /// Returns the live appliers with the name and the files of a document.
     fn copies(&self, document: &Applier) -> Vec<usize> {
         let mut found = self.namesakes(document);
-        found.retain(|it| !document.is_open && self.has_files_of(&self.appliers[*it], document));
+        let may_be_live = !document.is_open && !document.is_elsewhere;
+        found.retain(|it| may_be_live && self.has_files_of(&self.appliers[*it], document));
         found
     }
 

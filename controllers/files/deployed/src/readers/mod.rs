@@ -1,10 +1,12 @@
 //! Answers who else reads a file. Without permission, a file is written only if no other environment does.
 //!
 //! `graph` lists the deployments of a commit, from the `live` appliers and the `roots` that Git gives. What nothing
-//! reads is `presumed` to be deployed. This file finds the other readers of a build's input, and `values` those of a
-//! release's, and `parents` those of what gives an applier its document. `access` turns them into a decision, and `summary` into what `status` and `init` say.
+//! reads is `presumed` to be deployed, unless there is `evidence` against that. This file finds the other readers of a build's input, and `values` those of a
+//! release's, and `parents` those of what gives an applier its document. `variables` has those of a ConfigMap that
+//! Flux substitutes from. `access` turns them into a decision, and `summary` into what `status` and `init` say.
 
 mod access;
+mod evidence;
 mod graph;
 mod instances;
 mod live;
@@ -15,6 +17,7 @@ mod summary;
 #[cfg(test)]
 mod tests;
 pub(crate) mod values;
+mod variables;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -29,6 +32,7 @@ use self::graph::{Consent, Kind, Origin, Reader};
 pub use self::instances::Instances;
 pub use self::summary::{ClosedFiles, OtherRoot};
 pub use self::values::OwnRelease;
+pub use self::variables::read_config_map;
 use crate::Reach;
 
 /// The deployments of one commit, by the files that they read. [`Index::readers`](crate::Index::readers) finds them.
@@ -141,7 +145,7 @@ impl Readers {
             graph: Arc::clone(&self.graph),
             file: file.clone(),
             all,
-            generated: self.graph.facts.generated.mark_of(file),
+
             is_warned_of: true,
             may_have_own: own
                 .appliers

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use model::{ApplierBuild, ApplierOwner, FileTree, FolderPath, ReadError, RepoPath};
 
 use super::access::{Access, Obstacle, Other, Permission};
-use super::graph::{Reader, Reads};
+use super::graph::{Kind, Origin, Reader, Reads};
 use super::{Own, OwnRelease, Readers};
 use crate::expand::unknown::files_below;
 use crate::parent::Input;
@@ -19,7 +19,7 @@ const ONLY_OWN: Permission = Permission {
 };
 
 impl Readers {
-    fn live_readers(&self, applier: &ApplierOwner) -> impl Iterator<Item = &Reader> {
+    pub(super) fn live_readers(&self, applier: &ApplierOwner) -> impl Iterator<Item = &Reader> {
         let positions = self.graph.live.get(applier).into_iter().flatten();
         positions.map(|it| &self.graph.readers[*it])
     }
@@ -33,7 +33,12 @@ impl Readers {
     /// Whether a file has the document or the set of a live applier, feeds its generator, or is read by its build.
     pub fn is_input_of(&self, applier: &ApplierOwner, file: &RepoPath) -> bool {
         self.live_readers(applier).any(|it| {
-            it.file.as_ref() == Some(file)
+            let mut variable_sources = it
+                .reach()
+                .into_iter()
+                .flat_map(|it| self.variable_sources(&it.build));
+            variable_sources.any(|(_, it)| it == *file)
+                || it.file.as_ref() == Some(file)
                 || it.generator_files.contains(file)
                 || it.reach().is_some_and(|reach| reach.reads_file(file))
         })
@@ -111,6 +116,7 @@ impl Readers {
             live_applier: owner.cloned(),
             input,
             sources: Arc::clone(&self.graph.sources),
+            generated_by: Arc::clone(&self.graph.generated_by),
         }
     }
 
@@ -148,6 +154,15 @@ impl Readers {
             }
         }
         Ok(to_render)
+    }
+
+    /// Whether `sharedWith` lets the Applications of the set in a file change together.
+    pub fn shares_set(&self, file: &RepoPath) -> bool {
+        let origin = Origin {
+            kind: Kind::Live,
+            names: vec![file.to_string()],
+        };
+        origin.is_among(&self.graph.shared_with)
     }
 
     /// Whether a live applier is written out in a file, as opposed to generated.

@@ -203,13 +203,19 @@ impl Search {
             lower.retain(|file| expander.tree.files.get(file).is_some());
             let last = lower.pop_if(|file| Some(&*file) != chart.join("values.yaml").ok().as_ref());
 
-            for file in unnamed_values(
+            let mut unnamed = unnamed_values(
                 expander.tree,
                 last.as_ref(),
                 Some(chart),
                 &self.named,
                 Stake::Refusal,
-            )? {
+            )?;
+            unnamed.retain(|it| {
+                !expander
+                    .set_files
+                    .rule_out(it, last.as_ref(), &expander.scan.facts)
+            });
+            for file in unnamed {
                 let copy = ChartRelease {
                     values_files: [lower.clone(), vec![file.clone()]].concat(),
                     ..release.clone()

@@ -35,7 +35,7 @@ pub struct OwnRelease<'a> {
 pub(crate) struct ReleaseDocument {
     name: String,
     /// A `*` stands for any text.
-    files: Vec<RepoPath>,
+    pub(super) files: Vec<RepoPath>,
     templates: Option<FolderPath>,
     /// Whether a HelmChart has its files.
     has_chart_ref: bool,
@@ -72,7 +72,7 @@ impl ReleaseDocument {
         })
     }
 
-    fn reads(&self, file: &RepoPath) -> bool {
+    pub(super) fn reads(&self, file: &RepoPath) -> bool {
         self.files
             .iter()
             .any(|it| wildcard::matches(it.as_str(), file.as_str()))
@@ -320,7 +320,9 @@ impl Readers {
         let mut unnamed = unnamed_values(tree, last, own.chart, &self.graph.named, stake)?;
         let documents = || self.graph.facts.releases.values().flatten();
         unnamed.retain(|it| {
-            !own.files.contains(&it) && !documents().any(|release| release.files.contains(it))
+            let is_named =
+                own.files.contains(&it) || documents().any(|release| release.files.contains(it));
+            !is_named && !self.graph.set_files.rule_out(it, last, &self.graph.facts)
         });
         Ok(unnamed
             .iter()

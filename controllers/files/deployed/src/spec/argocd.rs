@@ -1,12 +1,19 @@
 //! Argo CD's Application.
 
+use std::sync::LazyLock;
+
 use model::{ApplierOwner, FolderPath, RepoPath};
+use regex::{Captures, Regex};
 use serde_json::Value;
 
 use super::{Object, Pairs, first};
 use crate::Source;
 
 pub const APPLICATION: (&str, &str) = ("argoproj.io", "Application");
+
+static VARIABLE: LazyLock<Option<Regex>> = LazyLock::new(|| {
+    Regex::new(r"\$ARGOCD_APP_([A-Za-z0-9_]+)|\$\{ARGOCD_APP_([A-Za-z0-9_]+)\}").ok()
+});
 
 pub type Application = Object<ApplicationSpec, ApplicationStatus>;
 
@@ -17,7 +24,8 @@ fields! {
         "sourceHydrator" => hydrator: Option<Hydrator>,
         "destination" => destination: Destination,
         "ignoreDifferences" => ignore_differences: Vec<IgnoreDifference>,
-        no_effect: ["info", "project", "revisionHistoryLimit", "syncPolicy"],
+        "project" => project: String,
+        no_effect: ["info", "revisionHistoryLimit", "syncPolicy"],
     }
 
     ApplicationSource {
@@ -195,6 +203,8 @@ impl Application {
             return None;
         }
 
+        let (_, own) = self.sources().find(|(at, _)| *at == index)?;
+        let name = self.with_build_environment(own, name);
         let (index, holder, path) = if let Some(lent) = name.strip_prefix('$') {
             let (reference, path) = lent.split_once('/')?;
             let (index, holder) = self
@@ -202,13 +212,12 @@ impl Application {
                 .find(|(_, source)| source.reference == reference)?;
             (index, holder, path.to_owned())
         } else {
-            let (_, holder) = self.sources().find(|(at, _)| *at == index)?;
             let directory = if name.starts_with('/') {
                 ""
             } else {
-                holder.path.as_deref()?
+                own.path.as_deref()?
             };
-            (index, holder, format!("{directory}/{name}"))
+            (index, own, format!("{directory}/{name}"))
         };
 
         let path = FolderPath::root().resolve(&path)?.as_repo_path()?.clone();
@@ -217,6 +226,25 @@ impl Application {
             source: holder.source(),
             index,
         })
+    }
+
+    /// Fills in the variables that are the same for every commit. Others stay.
+    fn with_build_environment(&self, source: &ApplicationSource, text: &str) -> String {
+        let fill = |found: &Captures<'_>| {
+            let name = found.get(1).or(found.get(2)).map_or("", |it| it.as_str());
+            match (name, self.owner()) {
+                ("NAME", ApplierOwner::ArgoCd { instance }) => instance,
+                ("NAMESPACE", _) => self.spec.destination.namespace.clone(),
+                ("PROJECT_NAME", _) => self.spec.project.clone(),
+                ("SOURCE_PATH", _) => source.path.clone().unwrap_or_default(),
+                ("SOURCE_TARGET_REVISION", _) => source.target_revision.clone(),
+                _ => found[0].to_owned(),
+            }
+        };
+        VARIABLE
+            .as_ref()
+            .map_or(text.into(), |it| it.replace_all(text, fill))
+            .into_owned()
     }
 
     pub fn values_files(&self) -> impl Iterator<Item = ValuesFile> {

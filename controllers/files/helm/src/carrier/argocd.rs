@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use deployed::spec::argocd::{Application, ApplicationSource, Helm};
 use deployed::spec::first;
-use deployed::{OwnSources, Source};
+use deployed::{OwnSources, Source, glob_matches};
 use kustomize::FILE_NAMES;
 use manifests::folder::helm::resolve;
-use model::{ApplierOwner, FileTree, ReadError};
+use model::{ApplierOwner, FileTree, ReadError, RepoPath};
 use yaml::Step;
 
 use super::layer::{Field, ParameterPlace, Place};
@@ -115,25 +115,47 @@ fn chart(source: &ApplicationSource, tree: Option<FileTree<'_>>) -> Option<Chart
 fn add_files(
     release: &mut Release,
     helm: &Helm,
-    own_file: impl Fn(&str) -> Option<model::RepoPath>,
+    own_file: impl Fn(&str) -> Option<RepoPath>,
     tree: FileTree<'_>,
 ) -> Result<(), ReadError> {
     release.add_defaults(tree, true)?;
 
     let is_in_git = matches!(release.chart, ChartSource::Git(_));
+    let listed = Vec::from_iter(helm.value_files.iter().filter_map(|it| own_file(it)));
+
     for (at, name) in helm.value_files.iter().enumerate() {
-        let is_pattern = name.contains(['*', '?', '[']) || name.contains("ARGOCD_");
-        match own_file(name).filter(|_| !is_pattern && (is_in_git || name.starts_with('$'))) {
+        // A variable that is left changes with each commit.
+        let is_known =
+            |path: &RepoPath| !path.as_str().contains('$') && (is_in_git || name.starts_with('$'));
+        let written = own_file(name).filter(is_known);
+        let Some((written, paths)) =
+            written.and_then(|it| glob_matches(tree.files, &it).map(|all| (it, all)))
+        else {
             // The chart's own file changes nothing as the first layer.
-            None if at == 0 && name == "values.yaml" => {}
-            Some(path) if at == 0 && release.files() == [&path] => {}
-            Some(path) if tree.files.get(&path).is_some() => release.add_file(tree, &path)?,
-            Some(_) if helm.ignores_missing_files => {}
-            // A URL may have a password.
-            _ => release.add_hidden(format!("entry {} of valueFiles", at + 1)),
+            if at > 0 || name != "values.yaml" {
+                release.add_hidden(unread(at));
+            }
+            continue;
+        };
+
+        for path in paths {
+            // A glob leaves out the files that have a place in the list already.
+            let is_repeated =
+                path != written && (listed.contains(&path) || release.files().contains(&&path));
+            match tree.files.get(&path) {
+                _ if is_repeated || (at == 0 && release.files() == [&path]) => {}
+                Some(_) => release.add_file(tree, &path)?,
+                None if helm.ignores_missing_files => {}
+                None => release.add_hidden(unread(at)),
+            }
         }
     }
     Ok(())
+}
+
+/// Does not quote the entry, because a URL may have a password.
+fn unread(position: usize) -> String {
+    format!("entry {} of valueFiles", position + 1)
 }
 
 fn add_inline(release: &mut Release, helm: &Helm, field: &Field) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use kustomize::automation::is_image_key;
 use kustomize::change::marker;
 use kustomize::overlay::Overlay;
 use manifests::Mode;
@@ -75,7 +76,13 @@ impl Workspace<'_> {
                 ));
             }
             let (was, is) = (files_with(&old_lines, old), files_with(&new_lines, old));
-            if let Some(file) = is.first().filter(|_| is.len() >= was.len()) {
+            // A cleanup removes the override of an image when the automation has set the next one.
+            let ends_with_release = self.policy.kustomize.cleans_overrides
+                && keys.last().is_some_and(|it| is_image_key(it));
+            if let Some(file) = is
+                .first()
+                .filter(|_| is.len() >= was.len() && !ends_with_release)
+            {
                 return Err(stop(
                     format!("it would override a line of {file} that is marked $imagepolicy"),
                     "change that line, or its ImagePolicy",

@@ -4,7 +4,7 @@
 //! `helmCharts`). Each has a `layer` for every source of values, with its `parts`. `target` decides which may be written, by
 //! their other readers. `write` does it with `values_text`, and `check` verifies the result. `merged` reads the values again from other
 //! files. `rewrite` knows what changes a chart's output after Helm, and `hidden` which deployed values Git does not give.
-//! `routed` reads and writes a document through its parent.
+//! `routed` reads and writes a document through its parent, and `known_value` takes a parameter from Argo CD's UI.
 
 mod argocd;
 mod check;
@@ -12,6 +12,7 @@ mod failed_upgrade;
 mod flux;
 mod hidden;
 mod inflated;
+mod known_value;
 mod layer;
 mod merged;
 mod parts;

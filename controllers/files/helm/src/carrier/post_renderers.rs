@@ -48,7 +48,12 @@ impl Workspace<'_> {
         };
         let (mut value, mut added) = (object.value.clone(), Written::default());
         wanted.put_into(&mut value);
-        let file = workspace.edit_object(object, value, lend(&mut helm), &mut added)?;
+        let file = workspace.edit_object(
+            object,
+            (value, routes::Siblings::Stay),
+            lend(&mut helm),
+            &mut added,
+        )?;
 
         let after = Overlay::new(before.tree(), &added.files);
         let (_, new) = self.read_again(release, after.tree(), helm)?;

@@ -11,7 +11,7 @@ use kustomize::change::marker;
 use model::fields::{copy_fields, diff_by_name};
 use model::{ApplierOwner, FileTree, IssueKind, ReadError, RepoPath};
 use routes::verify::ObjectEdit;
-use routes::{Helm, Route, Site, lend};
+use routes::{Helm, Route, Siblings, Site, lend};
 use serde_json::Value;
 use yaml::{self, Step};
 
@@ -291,7 +291,7 @@ impl Workspace<'_> {
     pub(super) fn edit_routed(
         &self,
         (object, routed): (&Object, &Routed),
-        value: Value,
+        (value, siblings): (Value, Siblings),
         helm: Helm<'_, '_>,
         written: &mut Written,
     ) -> Result<RepoPath, Stop> {
@@ -303,7 +303,7 @@ impl Workspace<'_> {
             readers: &readers,
         };
         let files = match routed.is_application() {
-            true => write_application(site, &routed.route, value, helm)?,
+            true => write_application(site, &routed.route, (value, siblings), helm)?,
             false => {
                 let fields = diff_by_name(&object.value, &value);
                 let in_files = object.in_files.as_ref();
@@ -340,7 +340,7 @@ impl Workspace<'_> {
 fn write_application(
     site: Site<'_>,
     route: &Route,
-    value: Value,
+    wanted: (Value, Siblings),
     mut helm: Helm<'_, '_>,
 ) -> Result<routes::Files, Stop> {
     let declared = route.declaration(site.tree, lend(&mut helm))?;
@@ -350,5 +350,5 @@ fn write_application(
             BY_HAND,
         )
     })?;
-    Ok(route.write_document(site, helm, &declared, value)?)
+    Ok(route.write_document(site, helm, &declared, wanted)?)
 }

@@ -124,7 +124,10 @@ impl Workspace<'_> {
 
         let writes_defaults = release.layers.first().is_some_and(|first| {
             matches!(first.place, Place::Defaults { .. })
-                && !matches!(layers[0].access, Access::Closed(_))
+                && !matches!(
+                    layers[0].access,
+                    Access::Closed(_) | Access::Generated { is_open: false, .. }
+                )
         });
         let mut values = Values {
             hidden: hidden.values.clone(),
@@ -197,6 +200,23 @@ impl Workspace<'_> {
             matches!(layer.place, Place::Entry { .. }) && layer.parts(self.tree)?.is_empty();
         let is_below_own_values = release.chart_values_file().as_ref() == Some(file)
             && release.files().last() != Some(&file);
+        let is_private = neighbour.is_none() && others.note().is_none() && !is_below_own_values;
+        if let Some(generated) = others.generated_from().filter(|_| is_private) {
+            let deployed::Obstacle { cause, remedy, .. } =
+                deployed::Obstacle::of_generated(generated);
+            let obstacle = Obstacle {
+                reason: format!("{file} {cause}"),
+                remedy,
+            };
+            return Ok((
+                Access::Generated {
+                    is_open: generated.edits_source,
+                    obstacle,
+                },
+                None,
+            ));
+        }
+
         let access = match (others.access(self.policy.permission()), &neighbour) {
             (deployed::Access::Closed(it), _) => closed(format!("{file} {}", it.cause), &it.remedy),
             (_, Some(note)) if !self.policy.kustomize.edit_shared_files => closed(note, UNSHARE),

@@ -10,7 +10,7 @@ use manifests::{FileContent, Folder, Intent, Mode, Outcome, Policy};
 use model::{
     FileTree, FolderPath, LiveObject, Namespace, ReadError, Refusal, RepoPath, ServedType, TypeId,
 };
-use routes::{Helm, lend, verify};
+use routes::{Helm, Siblings, lend, verify};
 use serde_json::{Map, Value};
 use yaml::{Step, encoding};
 
@@ -159,7 +159,7 @@ impl Workspace<'_> {
         &self,
         release: &Release,
         target: &Target,
-        values: &Values,
+        (values, siblings): (&Values, Siblings),
         mut helm: Helm<'_, '_>,
     ) -> Result<Written, Stop> {
         let mut written = Written::default();
@@ -224,7 +224,12 @@ impl Workspace<'_> {
             };
             let known = written.values.len();
             let file = workspace
-                .edit_object(edit.object, edit.value, lend(&mut helm), &mut written)
+                .edit_object(
+                    edit.object,
+                    (edit.value, siblings),
+                    lend(&mut helm),
+                    &mut written,
+                )
                 .map_err(|stop| match release.is_generated() {
                     true => target.with_file_of_others(stop),
                     false => stop,
@@ -247,12 +252,12 @@ impl Workspace<'_> {
     pub(super) fn edit_object(
         &self,
         object: &Object,
-        value: Value,
+        (value, siblings): (Value, Siblings),
         helm: Helm<'_, '_>,
         written: &mut Written,
     ) -> Result<RepoPath, Stop> {
         match &object.routed {
-            Some(routed) => self.edit_routed((object, routed), value, helm, written),
+            Some(routed) => self.edit_routed((object, routed), (value, siblings), helm, written),
             None => {
                 let planned = self.plan_object(object, &object.value, value)?;
                 self.take_planned(object, planned, written)

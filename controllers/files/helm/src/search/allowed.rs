@@ -95,16 +95,29 @@ pub(super) fn first_denied(
     effects: &[Effect],
 ) -> Option<(ChangedObject, Denial)> {
     effects.iter().find_map(|effect| {
-        let denial = match request.side_effects {
-            SideEffects::Refuse => Some(Denial::Setting),
-            SideEffects::SameNamespace => denial_in_namespace(request, edited, effect),
-            SideEffects::Allow => None,
+        let of_cluster = || {
+            let denied = request.answers.denied.get(&effect.object).cloned();
+            denied.filter(|_| request.side_effects == SideEffects::SameNamespace)
         };
+        let denial = effect
+            .denial(request.side_effects, edited)
+            .or_else(of_cluster);
         Some((effect.object.clone(), denial?))
     })
 }
 
-fn denial_in_namespace(request: &Request, edited: &ResourceId, effect: &Effect) -> Option<Denial> {
+impl Effect {
+    /// Returns why a setting does not let the edit of `edited` cause it, whoever the editor is.
+    pub fn denial(&self, setting: SideEffects, edited: &ResourceId) -> Option<Denial> {
+        match setting {
+            SideEffects::Refuse => Some(Denial::Setting),
+            SideEffects::SameNamespace => denial_in_namespace(edited, self),
+            SideEffects::Allow => None,
+        }
+    }
+}
+
+fn denial_in_namespace(edited: &ResourceId, effect: &Effect) -> Option<Denial> {
     let object = &effect.object;
     let kind = (object.group(), object.kind.as_str());
     let is_changed_workload = WORKLOADS.contains(&kind) && !effect.is_whole();
@@ -113,6 +126,6 @@ fn denial_in_namespace(request: &Request, edited: &ResourceId, effect: &Effect) 
     } else if !object.is_beside(edited) {
         Some(Denial::OtherNamespace)
     } else {
-        request.answers.denied.get(object).cloned()
+        None
     }
 }

@@ -14,7 +14,7 @@ use super::path::{Path, children, differences, get, is_empty, items, join, keys}
 use super::rank::{Words, context, score, words};
 use super::render::{Random, ancestors, at};
 use super::reshape::{as_hosts, forms, parsed};
-use super::text::{carry, changed_lines, setting, text_of, typed_like};
+use super::text::{carry, changed_lines, setting, text_of, typed_like, unwrapped};
 
 /// Guesses below this score are not worth a render.
 const MIN_SCORE: i32 = -3;
@@ -165,6 +165,7 @@ impl<'a> Candidates<'a> {
             let name = path.last().map_or("", String::as_str);
             if let (Some(old), Some(new)) = (text_of(old), text_of(new)) {
                 part.same_text(&old, &new);
+                part.wrapped_text(&old, &new);
                 if name == "image" {
                     part.image(&Image::parse(&old), &Image::parse(&new));
                 }
@@ -239,6 +240,25 @@ impl<'a> Candidates<'a> {
                 .filter(|(_, held)| held.is_null() || *held == "")
             {
                 self.add(0, path, &added.into());
+            }
+        }
+    }
+
+    /// Guesses that a template indents a value, or puts line breaks around it.
+    fn wrapped_text(&mut self, old: &str, new: &str) {
+        let (bare_old, bare_new) = (unwrapped(old), unwrapped(new));
+        if bare_old == old.trim_end() {
+            return;
+        }
+
+        for (path, held) in &self.known.paths {
+            if let Some(text) = held
+                .as_str()
+                .filter(|it| !bare_old.is_empty() && unwrapped(it) == bare_old)
+            {
+                let least = MIN_SCORE - score(self.known, &self.context, path);
+                let end = &text[text.trim_end().len()..];
+                self.add(least.max(3), path, &format!("{bare_new}{end}").into());
             }
         }
     }

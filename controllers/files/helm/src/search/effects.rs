@@ -134,6 +134,37 @@ pub(super) fn between(
     effects
 }
 
+/// Returns what changes between two renders of a release that nobody has edited. Labels, annotations and hooks only
+/// follow the rest.
+///
+/// # Errors
+/// Fails if a render is not YAML.
+pub fn of_other_release(
+    renders: [&str; 2],
+    namespace: &str,
+) -> Result<Vec<Effect>, crate::Failure> {
+    let [before, after] = renders.map(Render::parse);
+    let (before, after) = (before?, after?);
+
+    let mut changes = before.changes(&after);
+    changes.retain(|(_, manifest, field)| {
+        !manifest.is_hook() && !field.keys().any(|it| it == "labels" || it == "annotations")
+    });
+    let effects = changes.into_iter().map(|(key, manifest, field)| {
+        let (old, new) = (before.value(key), after.value(key));
+        Effect {
+            object: ChangedObject::of(key, manifest, namespace),
+            states: old
+                .is_object()
+                .then(|| Arc::new([old.clone(), new.clone()])),
+            is_removal: new.is_null(),
+            is_renamed_hook: false,
+            field,
+        }
+    });
+    Ok(effects.collect())
+}
+
 /// Under `SameNamespace`, the Job with the new name is an effect, so that the editor's rights are checked.
 fn hides_renamed_hook(setting: SideEffects, new: &Value) -> bool {
     match setting {

@@ -27,6 +27,13 @@ pub enum Access {
     Inline,
     /// Other deployments read it. It takes a value only if no inline field has the effect either.
     LastResort,
+    /// Only this deployment reads it, and a tool writes it from a source. No other layer overrides its values, because
+    /// the next release sets them there.
+    Generated {
+        /// Whether the values that it has may change, together with the source.
+        is_open: bool,
+        obstacle: Obstacle,
+    },
     Closed(Obstacle),
     /// An empty inline field that cannot be written.
     Absent,
@@ -46,10 +53,12 @@ pub(crate) fn choose(
     keys: &[String],
 ) -> (usize, Option<Obstacle>) {
     let setter = layers.iter().rposition(|layer| sets(layer, keys));
-    if let Some(at) = setter
-        && matches!(all[at].access, Access::Own | Access::ExistingKeys)
-    {
-        return (at, None);
+    match setter.map(|at| (at, &all[at].access)) {
+        Some((at, Access::Own | Access::ExistingKeys)) => return (at, None),
+        Some((at, Access::Generated { is_open, obstacle })) => {
+            return (at, (!is_open).then(|| obstacle.clone()));
+        }
+        _ => {}
     }
 
     let effective = setter.unwrap_or_default()..layers.len();
@@ -72,7 +81,7 @@ pub(crate) fn choose(
 
     let mut suspects = setter.into_iter().chain(effective.rev());
     let obstacle = suspects.find_map(|at| match &all[at].access {
-        Access::Closed(obstacle) => Some(obstacle.clone()),
+        Access::Closed(obstacle) | Access::Generated { obstacle, .. } => Some(obstacle.clone()),
         _ => None,
     });
     let obstacle = obstacle.unwrap_or_else(|| Obstacle {

@@ -36,22 +36,55 @@ pub enum Purpose {
     RemoveItems,
 }
 
-/// Returns the path of the list, the position and the content of the first item that `is_it` accepts. A list inside of
+/// Returns the path of the list, the position and the object of the first item that `is_it` accepts. A list inside of
 /// another is not searched.
-pub fn listed_item<'v>(
-    values: &'v Value,
+pub fn listed_item(
+    values: &Value,
     is_it: &dyn Fn(&Value) -> bool,
-) -> Option<(Vec<String>, usize, &'v Value)> {
+) -> Option<(Vec<String>, usize, Value)> {
     if let Value::Array(all) = values {
-        let position = all
+        let objects = all
             .iter()
-            .position(|item| is_manifest(item) && is_it(item))?;
-        return Some((Path::new(), position, &all[position]));
+            .enumerate()
+            .filter_map(|(at, item)| Some((at, object_of(item)?)));
+        let (position, object) = objects.into_iter().find(|(_, it)| is_it(it))?;
+        return Some((Path::new(), position, object));
     }
+
     children(values).into_iter().find_map(|(key, child)| {
         let (list, position, item) = listed_item(child, is_it)?;
         Some(([vec![key], list].concat(), position, item))
     })
+}
+
+/// An item is an object, or the text of one.
+fn object_of(item: &Value) -> Option<Value> {
+    let object = match item.as_str() {
+        Some(text) if text.contains("apiVersion") => {
+            let [only] = <[Value; 1]>::try_from(yaml::values(text).ok()?).ok()?;
+            only
+        }
+        _ => item.clone(),
+    };
+    Some(object).filter(is_manifest)
+}
+
+/// Returns an object in the form of the item that it replaces.
+fn item_like(old: &Value, object: &Value) -> Value {
+    let text = old
+        .as_str()
+        .and_then(|it| yaml::edit(it, &[(0, object)]).ok());
+    text.map_or_else(|| object.clone(), Value::from)
+}
+
+/// Returns a list with a new object in each form that a chart may take, that of its other items first.
+fn with_new_item(list: &[Value], object: &Value) -> [Value; 2] {
+    let text = object.as_object().map(yaml::canonical).into();
+    let mut forms = [object.clone(), text];
+    if list.iter().any(Value::is_string) {
+        forms.reverse();
+    }
+    forms.map(|item| [list, &[item]].concat().into())
 }
 
 fn is_manifest(item: &Value) -> bool {
@@ -59,11 +92,7 @@ fn is_manifest(item: &Value) -> bool {
     item["apiVersion"].is_string() && item["kind"].is_string() && name.is_string()
 }
 
-fn item_of<'v>(
-    request: &Request,
-    values: &'v Value,
-    object: &Edit,
-) -> Option<(Path, usize, &'v Value)> {
+fn item_of(request: &Request, values: &Value, object: &Edit) -> Option<(Path, usize, Value)> {
     listed_item(values, &|item| {
         Key::of(item).is(object, &request.release.namespace)
     })
@@ -72,10 +101,11 @@ fn item_of<'v>(
 /// Returns the guess that puts an edited field into the item of its object.
 pub(super) fn guess(request: &Request, values: &Values, goal: &Goal<'_>) -> Option<Guess> {
     let values = (request.purpose == Purpose::FieldsAndItems).then(|| values.without_hidden())?;
-    let (list, position, item) = item_of(request, &values, goal.object)?;
-    let mut item = item.clone();
+    let (list, position, mut item) = item_of(request, &values, goal.object)?;
     copy_fields(&mut item, &goal.target, std::slice::from_ref(&goal.field));
-    Some(vec![(join(&list, &format!("[{position}]")), item)])
+    let path = join(&list, &format!("[{position}]"));
+    let item = item_like(get(&values, &path)?, &item);
+    Some(vec![(path, item)])
 }
 
 /// Refuses an edit of a listed object that has a text which could be filled in.
@@ -85,7 +115,7 @@ pub(super) fn refuse_text(request: &Request, goal: &Goal<'_>) -> Option<Reason> 
     let (_, _, item) = item_of(request, &values, goal.object)?;
     let mut edited = item.clone();
     copy_fields(&mut edited, &goal.target, std::slice::from_ref(&goal.field));
-    adds_template(item, &edited).then_some(Reason::Unsupported(HAS_TEMPLATE))
+    adds_template(&item, &edited).then_some(Reason::Unsupported(HAS_TEMPLATE))
 }
 
 /// Returns the values that list, or no longer list, as many of the objects as possible.
@@ -159,12 +189,13 @@ impl Search<'_, '_> {
     ) -> Result<Result<Verdict, Reason>, Failure> {
         let (request, written) = (self.request, self.found.values.without_hidden());
         let listed = item_of(request, &written, object);
-        let old = listed.as_ref().map_or(&Value::Null, |(_, _, item)| *item);
+        let old = listed.as_ref().map_or(&Value::Null, |(_, _, item)| item);
         let new = match request.purpose {
             Purpose::RemoveItems => Value::Null,
             _ => self.item(object, old),
         };
-        if yaml::same(old, &new) {
+        let has_template = old.is_null() && self.proves(&self.current, object, &new);
+        if yaml::same(old, &new) || has_template {
             return Ok(Ok(Verdict::InGit));
         }
         if let Some(reason) = self.refuse(object, old, &new) {
@@ -182,19 +213,22 @@ impl Search<'_, '_> {
                     .unwrap_or(&Value::Null),
             )
             .to_vec();
-            match &listed {
-                Some((_, position, _)) if new.is_null() => drop(all.remove(*position)),
-                Some((_, position, _)) => all[*position] = new.clone(),
-                None => all.push(new.clone()),
-            }
+            let candidates = match &listed {
+                None => with_new_item(&all, &new).into(),
+                Some((_, position, _)) => {
+                    let old = all.remove(*position);
+                    all.splice(
+                        *position..*position,
+                        (!new.is_null()).then(|| item_like(&old, &new)),
+                    );
+                    vec![all.into()]
+                }
+            };
+
             // A list that we have added goes with its last item.
             let mut layers = request.layers.iter();
             let may_go = new.is_null() && layers.any(|layer| is_ours(list, &layer.marked));
-            for value in may_go
-                .then_some(Value::Null)
-                .into_iter()
-                .chain([all.into()])
-            {
+            for value in may_go.then_some(Value::Null).into_iter().chain(candidates) {
                 let guess = vec![(list.clone(), value)];
                 let change = Change::new(
                     request,
@@ -255,7 +289,7 @@ impl Search<'_, '_> {
             let has = |words: &[&str]| words.iter().any(|word| name.contains(word));
             let is_named = has(&["object", "manifest", "deploy", "resources", "templates"]);
             let is_extra = is_named && has(&["extra", "additional"]);
-            let has_objects = items(held).iter().any(is_manifest);
+            let has_objects = items(held).iter().any(|it| object_of(it).is_some());
             let fits = has_objects || (held.is_array() && is_named) || (held.is_null() && is_extra);
             (fits && keys(path) == path).then_some((!has_objects, !is_extra, path.len()))
         };

@@ -38,8 +38,7 @@ use serde_json::Value;
 use crate::{Chart, ReleaseName, Values};
 
 pub use allowed::{Answers, Denial};
-pub use effects::{ChangedObject, Effect};
-#[cfg(test)]
+pub use effects::{ChangedObject, Effect, of_other_release};
 pub(crate) use layer_choice::choose;
 pub use layer_choice::{Access, LayerAccess, Obstacle};
 pub use listed::{Purpose, listed_item};

@@ -439,11 +439,12 @@ impl Search<'_> {
             .iter()
             .flat_map(|path| (1..=path.len()).map(|depth| &path[..depth]));
         let mut tried = Vec::new();
-        let writable = request
-            .layers
-            .iter()
-            .enumerate()
-            .filter(|(_, layer)| !matches!(layer.access, Access::Closed(_) | Access::Absent));
+        let writable = request.layers.iter().enumerate().filter(|(_, layer)| {
+            !matches!(
+                layer.access,
+                Access::Closed(_) | Access::Generated { .. } | Access::Absent
+            )
+        });
         let ours = writable.flat_map(|(at, layer)| {
             let paths = paths.clone().filter(|path| is_ours(path, &layer.marked));
             paths.map(move |path| (at, path))

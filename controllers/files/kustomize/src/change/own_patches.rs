@@ -25,9 +25,11 @@ pub const HEADER: &str = "# Written by GitOps Reverser, which rewrites this patc
 const APPENDED: &str = "# An item that is deleted here and added by the next patch is new. That keeps it last, and never twice in its list.\n";
 /// Keeps a reviewer from reading a removed label as an empty one.
 const REMOVED: &str = "# A label or annotation that is empty here is removed by the next patch. That keeps working if the base drops it.\n";
+/// Ends an inline patch whose last value ends with a line break.
+const KEEPS_LINE_BREAK: &str = "# This line keeps the last line break of the text above.";
 
 /// Every line of comment that our patches have.
-pub const COMMENTS: [&str; 3] = [HEADER, APPENDED, REMOVED];
+pub const COMMENTS: [&str; 4] = [HEADER, APPENDED, REMOVED, KEEPS_LINE_BREAK];
 
 /// The place of an object's patches in one kustomization.
 pub(super) struct OwnPatches<'a> {
@@ -264,7 +266,11 @@ impl<'a> OwnPatches<'a> {
     /// Returns the entry under `patches:`, and adds its file.
     fn entry(&self, form: Form, text: String, style: Style, files: &mut Files) -> Option<Value> {
         let mut entry = match style {
-            Style::Inline => json!({"patch": text.trim_end()}),
+            Style::Inline => {
+                // Kustomize trims an inline patch, although its last line break may be that of a value.
+                let is_trimmable = yaml::values(text.trim_end()).ok() == yaml::values(&text).ok();
+                json!({"patch": if is_trimmable { text.trim_end().to_owned() } else { text + KEEPS_LINE_BREAK }})
+            }
             Style::File => {
                 let file = self.file_for(form)?;
                 let others = self

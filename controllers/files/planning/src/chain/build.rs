@@ -49,7 +49,11 @@ impl BuildStages {
         };
         let mut charts = helm.map(|program| ParentCharts(&mut *program));
         let document = route.document(tree, charts.as_mut().map(|it| it as _))?;
-        match document.and_then(|(_, it)| route.build_in(&it)) {
+        match document
+            .map(|(_, it)| route.build_in(tree, &it))
+            .transpose()?
+            .flatten()
+        {
             Some(build) => self.render_with(tree, Some(&build)),
             None => Ok(Deployed::nothing()),
         }
@@ -94,7 +98,10 @@ impl BuildStages {
         match route.document(tree, charts.as_mut().map(|it| it as _)) {
             // A parent that fails leaves the applier as it is.
             Err(routes::Stop::Refused(_)) => Ok(None),
-            found => Ok(found?.and_then(|(_, document)| route.build_in(&document))),
+            found => Ok(found?
+                .map(|(_, it)| route.build_in(tree, &it))
+                .transpose()?
+                .flatten()),
         }
     }
 }

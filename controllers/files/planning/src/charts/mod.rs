@@ -4,8 +4,9 @@
 //! last, release by release, and `work` has the state of that. `hidden` keeps out the values that Git does not give.
 //! `versions` and `earlier` read and render the last commits, for `conflicts`. `neighbours` keeps hidden values out of other
 //! objects. `templates` edits the literal text of a chart, and `post_renderers` patches its output.
-//! `side_effects` asks the cluster about what a value changes besides.
+//! `side_effects` asks the cluster about what a value changes besides, and `siblings` finds that in other Applications.
 //! `new_objects` compares new objects with the output of releases, and `items` plans those that a list in the values takes.
+//! `new_templates` has the others.
 //! `verify` reads the written releases from the final files. `installed`, `live`, `removal` and `rollback` are for the operator.
 
 mod conflicts;
@@ -18,11 +19,13 @@ mod line_break;
 mod live;
 mod neighbours;
 mod new_objects;
+mod new_templates;
 mod post_renderers;
 mod reduce;
 mod removal;
 mod rollback;
 mod select;
+mod siblings;
 mod side_effects;
 mod templates;
 #[cfg(test)]

@@ -205,7 +205,7 @@ pub(super) fn item_in(release: &Release, id: &ResourceId, policy: &Policy) -> Op
         is_manifest_of(release, item, id, policy) && (namespace.is_none() || namespace == own)
     };
     let values = release.values_in_git();
-    listed_item(&values, &is_it).map(|(_, _, item)| item.clone())
+    listed_item(&values, &is_it).map(|(_, _, item)| item)
 }
 
 /// Returns a deleted object as its item has it.

@@ -8,7 +8,7 @@ use manifests::plan::wanted_whole;
 use model::fields::copy_fields;
 use model::{Edit, FieldPath};
 use routes::PostRenderers;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::Work;
 use super::earlier::Earlier;
@@ -17,6 +17,9 @@ use crate::parents::Parents;
 
 /// Stands for the path of a value in reports.
 const PATCH: &str = "postRenderers";
+
+const EVALUATED: &str =
+    "it would have a ${ that its Kustomization substitutes, or a new {{ or reference to a secret";
 
 impl Work<'_> {
     /// Changes the verdict of each field that a patch takes. The others keep their refusal.
@@ -48,10 +51,23 @@ impl Work<'_> {
                     .filter(is_open)
                     .map(|it| it.field.clone()),
             );
-            if let Some(more) = self.patch(workspace, (&renderers, &objects), &edit, fields) {
-                renderers = more;
-                patched.push(edit.id().clone());
+            let Some(more) = self.patch(workspace, (&renderers, &objects), &edit, fields) else {
+                continue;
+            };
+
+            let substitutes = is_substituted(workspace, release)?;
+            if has_evaluated_text([&renderers, &more], &objects, substitutes) {
+                for outcome in found
+                    .fields
+                    .iter_mut()
+                    .filter(|it| it.id == *edit.id() && has_no_value(it))
+                {
+                    add_reason(&mut outcome.verdict, EVALUATED);
+                }
+                continue;
             }
+            renderers = more;
+            patched.push(edit.id().clone());
         }
         if patched.is_empty() {
             return Ok(());
@@ -70,13 +86,9 @@ impl Work<'_> {
         };
         let outcomes = found.fields.iter_mut();
         for outcome in outcomes.filter(|it| patched.contains(&it.id) && has_no_value(it)) {
-            match (&failure, &mut outcome.verdict) {
-                (Some(failure), Verdict::Refused(refusal)) => {
-                    let (first, second) = (&refusal.message, &failure.message);
-                    refusal.message =
-                        format!("{first}; a patch in {PATCH} is not written: {second}");
-                }
-                (_, verdict) => *verdict = Verdict::Written,
+            match &failure {
+                Some(failure) => add_reason(&mut outcome.verdict, &failure.message),
+                None => outcome.verdict = Verdict::Written,
             }
         }
         Ok(())
@@ -135,6 +147,40 @@ impl Work<'_> {
         // A patch may copy a list, whose other items the search has not checked.
         let [old, new] = [renderers, &edited].map(PostRenderers::own_patches);
         let copies_secret = self.check.finding(&old, &new).is_some();
-        (!copies_secret && !routes::has_new_action(&old, &new)).then_some(edited)
+        (!copies_secret).then_some(edited)
     }
+}
+
+fn add_reason(verdict: &mut Verdict, reason: &str) {
+    if let Verdict::Refused(refusal) = verdict {
+        refusal.message += &format!("; a patch in {PATCH} is not written: {reason}");
+    }
+}
+
+/// Whether the Kustomization that deploys a HelmRelease may fill in its `${…}` tokens.
+fn is_substituted(workspace: &Workspace<'_>, release: &Release) -> Result<bool, Stop> {
+    let readers = workspace.policy.find_readers(workspace.tree, None)?;
+    let applier = release.owner.as_ref().and_then(|it| readers.applier_of(it));
+    let both = applier.zip(workspace.policy.applications());
+    Ok(both.is_none_or(|(applier, all)| all.substituting.contains(applier)))
+}
+
+/// Whether our patches gain text that would be evaluated. Flux substitutes in a patch, and not in the output of a chart,
+/// so a token counts there even if the chart has it too.
+fn has_evaluated_text(
+    renderers: [&PostRenderers; 2],
+    objects: &[Value],
+    substitutes: bool,
+) -> bool {
+    let [old, new] = renderers.map(PostRenderers::own_patches);
+    if substitutes {
+        return routes::has_new_action(&old, &new);
+    }
+
+    let without_tokens =
+        |it: &Value| serde_json::from_str(&it.to_string().replace('$', "")).unwrap_or_default();
+    routes::has_new_action(
+        &without_tokens(&json!([old, objects])),
+        &without_tokens(&new),
+    )
 }

@@ -18,9 +18,9 @@ use serde_json::Value;
 use super::new_objects::NewObjects;
 use super::reduce::may_be_edited;
 use super::{Live, failed, refused};
-use crate::Planner;
 use crate::guard::leave_out;
 use crate::parents::Parents;
+use crate::{Planner, appliers};
 
 const TURN_OFF: &str = "turn the object off in the values";
 
@@ -101,6 +101,12 @@ pub(crate) fn take_out(
     let mut latest = latest(intents.to_mut(), live, policy);
     latest.retain(|id, _| {
         !policy.capture.exclude.excludes_object(id) && !policy.rejected.objects.contains_key(id)
+    });
+    // A snapshot lists them, although the intents no longer do.
+    latest.retain(|id, object| {
+        !object
+            .as_ref()
+            .is_some_and(|it| !it.is_watched() && appliers::is_left_to_edits(id, it, policy))
     });
     let mut policy = policy.clone();
     if live.is_none() {

@@ -116,7 +116,11 @@ impl<'c, 'p> OtherObjects<'c, 'p> {
         Ok(is_outdated)
     }
 
-    fn is_live(&mut self, edited: &ResourceId, effect: &Effect) -> Result<bool, Failure> {
+    pub(super) fn is_live(
+        &mut self,
+        edited: &ResourceId,
+        effect: &Effect,
+    ) -> Result<bool, Failure> {
         let (Some([before, after]), Some((served, id))) = (
             effect.states.as_deref(),
             self.identify(edited, &effect.object),
@@ -141,7 +145,7 @@ impl<'c, 'p> OtherObjects<'c, 'p> {
         })
     }
 
-    fn denial(
+    pub(super) fn denial(
         &mut self,
         edited: &ResourceId,
         effect: &Effect,

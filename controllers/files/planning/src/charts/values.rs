@@ -176,11 +176,26 @@ impl Work<'_> {
             true => Ok(Written::default()),
             false => {
                 let mut parents = Parents::new(program, earlier.live);
-                workspace.write(release, &target, &found.values, Some(&mut parents))
+                workspace.write(
+                    release,
+                    &target,
+                    (&found.values, routes::Siblings::MayShareImage),
+                    Some(&mut parents),
+                )
             }
         };
+        if let Ok(written) = &result {
+            match self.effects_on_siblings(program, (earlier, release), written, others) {
+                Ok(effects) => found.side_effects.extend(effects),
+                Err(Stop::Refused(failure)) if !failure.is_transient => {
+                    result = Err(failure.into())
+                }
+                Err(stop) => return Err(stop),
+            }
+        }
         if let Ok(written) = &mut result {
             self.write_templates(program, (workspace, release), &mut found, written)?;
+            self.add_templates(program, (workspace, release), &mut found, written)?;
             self.write_post_renderers(program, (earlier, release), &mut found, written)?;
             if !written.files.is_empty()
                 && let Err(failure) = self.group.check_rollback(&target.values, &found.values)

@@ -6,7 +6,7 @@ use manifests::plan::{RenderedFolder, as_stored};
 use model::capture::Origin;
 use model::fields::{Ownership, diff, may_replace};
 use model::{Author, DesiredObject, FieldPath, ReadError, ResourceId};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::doubts::{Doubt, Reason};
 
@@ -70,6 +70,7 @@ impl Differences {
             if field.get(&live).or(field.get(&value)).is_none() {
                 // A removal ends the applier's ownership, and a webhook that drops the field does not.
                 return if is_skipped
+                    || is_dropped_by_argo_cd(object, field.get(&document))
                     || owners.applier_lists(field)
                     || folder.may_skip(object, field)
                 {
@@ -197,6 +198,14 @@ impl Differences {
         });
         (edits, doubt)
     }
+}
+
+/// Whenever Argo CD writes an Application, it leaves out the fields with an empty value, such as `prune: false`.
+fn is_dropped_by_argo_cd(object: &DesiredObject, in_git: Option<&Value>) -> bool {
+    let empty = [json!(false), json!(0), json!(""), json!([]), json!({})];
+    let served = object.served();
+    (&*served.type_id.group, served.kind.as_str()) == deployed::spec::argocd::APPLICATION
+        && in_git.is_some_and(|it| empty.contains(it))
 }
 
 /// Returns the edits that no comparison shows, such as that of a substituted value. The planner reports them.

@@ -122,7 +122,7 @@ impl Effect {
             [.., parent, key] if key == "version" => {
                 parent.ends_with("image") || (is_below("chart") && !is_setting)
             }
-            [.., key] if is_setting => key.ends_with("image") || key == "tag" || key == "imagetag",
+            [.., key] if is_setting => kustomize::automation::is_image_key(key),
             [top, .., key] => top == "spec" && VERSION_KEYS.contains(&key.as_str()),
             _ => false,
         }

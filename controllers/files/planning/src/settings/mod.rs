@@ -21,6 +21,7 @@ use routes::{Files, Route, Site, Stop};
 use serde_json::Value;
 
 use self::conflicts::{AtTip, Decided, Weighed, weigh};
+pub(crate) use self::outcome::add_files;
 use self::outcome::refusal_of;
 use crate::Planner;
 use crate::autoscalers::{Listed, has_count, replicas};

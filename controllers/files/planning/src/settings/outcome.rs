@@ -79,7 +79,12 @@ pub(super) fn accept(edit: Edit, files: Files, folder: &Folder, outcome: &mut Ou
     decided.decision = Decision::Edited { path };
     outcome.decided.upserts.retain(|it| it.id() != id);
     outcome.decided.upserts.push(Arc::new(edit));
-    outcome.is_plain_folder = false;
+    add_files(files, folder, outcome);
+}
+
+/// Adds files to those of a plan, or replaces them.
+pub(crate) fn add_files(files: Files, folder: &Folder, outcome: &mut Outcome) {
+    outcome.is_plain_folder &= files.is_empty();
     for (path, bytes) in files {
         outcome.edits.retain(|it| it.path != path);
         outcome.edits.push(FileEdit {

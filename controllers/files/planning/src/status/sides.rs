@@ -255,6 +255,8 @@ impl Case {
             (Document::Unknown, _) => Self::Unreadable,
             (Document::Absent, None) => Self::Neither,
             (Document::Absent, Some(live)) if live.other_applier().is_some() => Self::Uncomparable,
+            // A set generates it, so it is no output of the chart that it deploys.
+            (Document::Absent, Some(live)) if live.is_own_application() => Self::Uncomparable,
             (Document::Absent, Some(_)) => Self::OnlyLive,
             (Document::Present(document), Some(live)) => {
                 if !is_comparable(folder, &document, live) {

@@ -141,8 +141,11 @@ impl<'a> Stage<'a> {
         if is_generated && !changes_settings && wanted.iter().all(|it| it.changes_files()) {
             return Ok(None);
         }
-        let document = route.document(if changes_settings { self.after } else { tree }, helm)?;
-        Ok(document.and_then(|(_, it)| route.build_in(&it)))
+        let tree = if changes_settings { self.after } else { tree };
+        match route.document(tree, helm)? {
+            Some((_, document)) => Ok(route.build_in(tree, &document)?),
+            None => Ok(None),
+        }
     }
 }
 

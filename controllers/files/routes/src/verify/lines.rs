@@ -9,7 +9,10 @@ use serde_json::Value;
 use crate::document::without;
 use crate::path::{Change, changes, get, set};
 use crate::text::text_of;
-use crate::{Declaration, Helm, Obstacle, Route, Site, Stop, lend};
+use crate::{Declaration, Helm, Obstacle, Route, Siblings, Site, Stop, lend};
+
+/// More Applications with one line of an image are a default for all, and no variants of one program.
+const MAX_SIBLINGS: usize = 3;
 
 /// One value of a document that a line has to change.
 pub(crate) struct LineGoal<'a> {
@@ -32,6 +35,14 @@ pub(crate) type Verify<'a> =
     dyn FnMut(&LineGoal<'_>, &RepoPath, FileTree<'_>) -> Result<Verdict, Stop> + 'a;
 
 impl LineGoal<'_> {
+    pub(crate) fn is_image(&self) -> bool {
+        let key = self.change.keys().last().unwrap_or_default().to_lowercase();
+        self.change.old.is_some()
+            && ["image", "tag", "digest", "version"]
+                .iter()
+                .any(|it| key.ends_with(it))
+    }
+
     pub(crate) fn judge(&self, file: &RepoPath, document: Value, do_others_stay: bool) -> Verdict {
         let blocked = |effect| {
             Verdict::Blocked(Obstacle::new(format!(
@@ -59,6 +70,7 @@ pub(crate) struct Parents<'a, 'h> {
     pub(crate) declared: &'a Declaration,
     /// All that the edit changes in that document.
     pub(crate) changes: &'a [Change],
+    pub(crate) siblings: Siblings,
 }
 
 impl Parents<'_, '_> {
@@ -79,9 +91,9 @@ impl Parents<'_, '_> {
             .iter()
             .all(|it| get(before, it) == get(document, it))
             && position == self.declared.position
-            && self.do_siblings_stay(&given);
+            && self.do_siblings_stay(goal, &given);
 
-        let document = without(&self.without_echoes(document.clone()), private);
+        let document = without(&self.without_echoes(before, document.clone()), private);
         Ok(match goal.judge(file, document, do_others_stay) {
             verified @ Verdict::Verified(_) => self
                 .other_reader(file, after)?
@@ -91,13 +103,13 @@ impl Parents<'_, '_> {
     }
 
     /// Takes back the annotations that only repeat a changed value, such as the tag for a dashboard.
-    fn without_echoes(&self, mut document: Value) -> Value {
+    fn without_echoes(&self, before: &Value, mut document: Value) -> Value {
         let replaced = self
             .changes
             .iter()
             .filter_map(|it| text_of(it.old.as_ref()?).zip(text_of(it.new.as_ref()?)));
         let replaced = Vec::from_iter(replaced);
-        for change in changes(self.declared.whole(), &document) {
+        for change in changes(before, &document) {
             let keys = Vec::from_iter(change.keys());
             let texts = [&change.old, &change.new].map(|it| it.as_ref().and_then(Value::as_str));
             if let (["metadata", "annotations", key], [Some(was), Some(is)]) = (&keys[..], texts)
@@ -113,25 +125,64 @@ impl Parents<'_, '_> {
         document
     }
 
-    /// Whether nothing else than the child has changed. Its set may, as far as that only generates.
-    fn do_siblings_stay(&self, given: &Given) -> bool {
-        let (before, own_set) = (&self.declared.given.objects, self.declared.child().set);
-        let is_same = |(at, (old, new)): (usize, (&GivenObject, &GivenObject))| {
-            let only_generates = |it: &Change| {
-                let keys = Vec::from_iter(it.keys().take(2));
-                matches!(
-                    keys[..],
-                    ["spec", "generators" | "template" | "inputs" | "resources"]
-                )
-            };
-            at == self.declared.position
+    /// Whether nothing else than the child has changed, apart from what may change with it.
+    fn do_siblings_stay(&self, goal: &LineGoal<'_>, given: &Given) -> bool {
+        let (before, child) = (&self.declared.given.objects, self.declared.child());
+        let shares_set = self.site.readers.shares_set(&self.declared.file);
+
+        let mut with_same_image = 0;
+        for (at, (old, new)) in before.iter().zip(&given.objects).enumerate() {
+            let is_other_cluster =
+                child.element.is_some() && (old.set, old.element) == (child.set, child.element);
+            if at == self.declared.position
                 || old.value == new.value
-                || (Some(at) == own_set
-                    && !new.is_inexact
-                    && changes(&old.value, &new.value).iter().all(only_generates))
+                || (is_other_cluster && shares_set)
+            {
+                continue;
+            }
+
+            if Some(at) == child.set && !new.is_inexact && self.only_generates(old, new) {
+                continue;
+            }
+            if is_other_cluster || !self.shares_image(goal, old, new) {
+                return false;
+            }
+            with_same_image += 1;
+        }
+        before.len() == given.objects.len() && with_same_image <= MAX_SIBLINGS
+    }
+
+    /// Whether the child's set has changed only in what it generates. The template of a cluster generator is also for
+    /// the clusters that come later, so there only an element may change.
+    fn only_generates(&self, old: &GivenObject, new: &GivenObject) -> bool {
+        let is_for_clusters = self.declared.child().element.is_some();
+        changes(&old.value, &new.value)
+            .iter()
+            .all(|it| match Vec::from_iter(it.keys().take(2))[..] {
+                ["spec", "generators"] if is_for_clusters => it.keys().any(|key| key == "elements"),
+                ["spec", "generators" | "template" | "inputs" | "resources"] => !is_for_clusters,
+                _ => false,
+            })
+    }
+
+    /// Whether another Application of the child's cluster gets the same new image, and nothing else.
+    fn shares_image(&self, goal: &LineGoal<'_>, old: &GivenObject, new: &GivenObject) -> bool {
+        let cluster =
+            |it: &Value| ["name", "server"].map(|key| it["spec"]["destination"][key].clone());
+        let is_same = |it: &Change| {
+            it.keys().any(|key| key == "helm")
+                && (&it.old, &it.new) == (&goal.change.old, &goal.change.new)
         };
-        before.len() == given.objects.len()
-            && before.iter().zip(&given.objects).enumerate().all(is_same)
+
+        self.siblings == Siblings::MayShareImage
+            && goal.is_image()
+            && cluster(&old.value) == cluster(self.declared.whole())
+            && changes(
+                &old.value,
+                &self.without_echoes(&old.value, new.value.clone()),
+            )
+            .iter()
+            .all(is_same)
     }
 
     /// Returns why the file may not be written, as when the parent of another environment would change with it.

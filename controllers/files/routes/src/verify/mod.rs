@@ -27,7 +27,7 @@ use model::{FileTree, ReadError, RepoPath};
 pub use self::builds::says_the_same;
 pub use self::goal::{Goal, ObjectEdit};
 pub use self::rejection::{Rejection, reject};
-use crate::{Files, Helm, Obstacle, Site};
+use crate::{Files, Helm, Obstacle, Site, Stop, changes_of_sources};
 
 /// No applier deploys these, and `.gittargetignore` does not keep them from being added.
 const SUPPORT_FILES: [&str; 2] = [".gitkeep", ".sops.yaml"];
@@ -59,6 +59,12 @@ pub fn verify(
     let of_files = |obstacle: Obstacle| Ok(vec![Rejection::Files(obstacle)]);
     if let Some(obstacle) = proposal.files.keys().find_map(|it| obstacle_to(site, it)) {
         return of_files(obstacle);
+    }
+
+    match changes_of_sources(site, proposal.files) {
+        Err(Stop::Refused(obstacle)) => return of_files(obstacle),
+        Err(Stop::Read(error)) => return Err(error),
+        Ok(_) | Err(Stop::Waits(_)) => {}
     }
 
     let after = Overlay::new(site.tree, proposal.files);

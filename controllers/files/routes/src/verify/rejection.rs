@@ -71,15 +71,18 @@ pub fn reject(rejections: Vec<Rejection>, outcome: &mut Outcome, rejected: &mut 
     will_differ
 }
 
-/// Returns the objects that are written in the directory of a file, or else all that are written.
+/// Returns the objects that are written to a file, or else in its directory, or else all that are written.
 fn suspects<'o>(outcome: &'o Outcome, file: Option<&RepoPath>) -> Vec<&'o ResourceId> {
     let decisions = outcome.decisions.iter();
     let mut all =
         Vec::from_iter(decisions.filter_map(|one| Some((&one.id, written_file(&one.decision)?))));
-    let is_near = |(_, own): &(_, &RepoPath)| file.is_some_and(|it| it.parent().contains(own));
-    if all.iter().any(is_near) {
-        all.retain(is_near);
-    }
+    let distance = |own: &RepoPath| match file {
+        Some(file) if file == own => 0,
+        Some(file) if file.parent().contains(own) => 1,
+        _ => 2,
+    };
+    let nearest = all.iter().map(|(_, own)| distance(own)).min();
+    all.retain(|(_, own)| Some(distance(own)) == nearest);
     all.into_iter().map(|(id, _)| id).collect()
 }
 

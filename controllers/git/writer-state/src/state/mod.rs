@@ -12,6 +12,7 @@
 mod accessors;
 mod applies;
 mod awaited;
+mod by_application;
 mod changes;
 mod comparison;
 mod controller_owned;

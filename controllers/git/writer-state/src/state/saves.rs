@@ -146,22 +146,20 @@ impl Saves {
         waiting.chain(finished).chain(recovered).min()
     }
 
-    /// Moves the attached save on to the draft that its window has become.
+    /// Moves the attached save on to the draft that its window has become. Returns whether there is one.
     pub(super) fn window_closed(
         &mut self,
         window: DeliveryNumber,
         write: WriteId,
         is_cut_short: bool,
-    ) {
-        if let Some(at) = self
-            .attached
-            .iter()
-            .position(|attached| attached.window == window)
-        {
-            let attached = self.attached.remove(at);
-            self.start_writing(write, attached.accepted, true)
-                .is_cut_short = is_cut_short;
-        }
+    ) -> bool {
+        let Some(at) = self.attached.iter().position(|it| it.window == window) else {
+            return false;
+        };
+        let attached = self.attached.remove(at);
+        self.start_writing(write, attached.accepted, true)
+            .is_cut_short = is_cut_short;
+        true
     }
 
     /// Fails the saves of a target whose writes match. They are finished at the end of the step.

@@ -468,8 +468,8 @@ impl BranchState {
             entries: window.entries,
         };
         let id = self.writes.new_id();
-        self.saves.window_closed(window.first, id, is_cut_short);
-        self.writes.drafts.push_back(Arc::new(Draft {
+        let is_saved = self.saves.window_closed(window.first, id, is_cut_short);
+        let draft = Draft {
             id,
             target: window.target,
             closed_at: now,
@@ -477,7 +477,15 @@ impl BranchState {
             numbers: window.numbers,
             base: None,
             bytes,
-        }));
+        };
+
+        // A save asks for one commit, with its message.
+        let drafts = if is_saved {
+            vec![draft]
+        } else {
+            self.by_application(draft)
+        };
+        self.writes.drafts.extend(drafts.into_iter().map(Arc::new));
     }
 
     pub(super) fn settle_one(&mut self, number: DeliveryNumber, outcome: &Outcome) {

@@ -12,7 +12,7 @@ const GENERATED: [&str; 5] = ["web", "worker", "mail", "search", "tax"];
 const LOCAL: &str = "https://kubernetes.default.svc";
 
 /// Argo CD, and the kubectl that reaches it.
-struct Deployer {
+pub(super) struct Deployer {
     kubectl: String,
     _processes: (Process, ArgoCd),
 }
@@ -38,7 +38,7 @@ fn copy_worker(name: &str) -> String {
     )
 }
 
-fn deploy(company: &Company, cluster: &ControlPlane) -> Result<Deployer> {
+pub(super) fn deploy(company: &Company, cluster: &ControlPlane) -> Result<Deployer> {
     let argocd = ArgoCd::start(cluster)?;
     let sets = argocd.start_application_sets(&cluster.as_admin()?)?;
     let kubectl = format!(

@@ -10,6 +10,7 @@ mod editor;
 mod flux;
 mod helm_by_hand;
 mod later_init;
+mod layouts;
 mod left_out;
 mod no_folder;
 mod outage;

@@ -5,6 +5,7 @@
 
 mod case;
 mod expansion;
+mod history;
 mod schemas;
 
 use anyhow::{Result, ensure};

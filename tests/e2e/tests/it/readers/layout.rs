@@ -33,6 +33,8 @@ pub(super) struct Layout {
     pub(super) has_common_base: bool,
     /// Whether only this cluster reads the document of its applier, which can then take a patch.
     pub(super) has_own_applier: bool,
+    /// Set if it needs the evidence that only a target with `spec.appliers` has. The script gives its clone a history.
+    pub(super) evidence: Option<&'static str>,
 }
 
 pub(super) struct Cluster {
@@ -87,11 +89,17 @@ impl Layout {
             destination,
             has_common_base: false,
             has_own_applier: false,
+            evidence: None,
         }
     }
 
     pub(super) fn with_common_base(mut self) -> Self {
         self.has_common_base = true;
+        self
+    }
+
+    pub(super) fn with_evidence(mut self, script: &'static str) -> Self {
+        self.evidence = Some(script);
         self
     }
 

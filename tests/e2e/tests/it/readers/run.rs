@@ -84,6 +84,10 @@ impl Run<'_> {
     }
 
     pub(super) fn is_possible(&self) -> bool {
+        if self.layout.evidence.is_some() {
+            return (self.mode, self.permission) == (Mode::Appliers, Permission::None);
+        }
+
         self.permission != Permission::SharedWith
             || (self.mode == Mode::Appliers && self.layout.clusters.len() > 1)
     }
@@ -135,6 +139,8 @@ impl Run<'_> {
         self.site.shell(&format!(
             "git clone --quiet {url} {name}; git -C {name} tag seed"
         ))?;
+
+        self.shell(self.layout.evidence.unwrap_or_default())?;
 
         let namespace = format!("{{apiVersion: v1, kind: Namespace, metadata: {{name: {name}}}}}");
         let mut objects = e2e::chart::objects(&namespace)?;

@@ -73,6 +73,7 @@ impl Case {
         };
         let files: FilesInMemory = self.documents.iter().map(file).collect();
         let rules = Rules {
+            layout: &Default::default(),
             roots: &["argocd/root".to_owned()],
             cluster: &self.cluster,
             folder: &FolderPath::root(),

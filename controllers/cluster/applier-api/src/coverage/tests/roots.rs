@@ -33,6 +33,7 @@ fn census(appliers: &[Applier]) -> Census {
 /// Returns the trusted roots, and the unconfirmed ones.
 fn roots(census: &Census, stored: &[String]) -> [String; 2] {
     let rules = Rules {
+        layout: &Default::default(),
         roots: stored,
         cluster: &ClusterNames::default(),
         folder: &FolderPath::root(),

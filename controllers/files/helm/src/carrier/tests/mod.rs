@@ -137,7 +137,12 @@ fn write(
         layer.extend(value.clone().map(|it| ((*key).to_owned(), it)));
     }
 
-    let written = workspace.write(&releases[0], &target, &values, None);
+    let written = workspace.write(
+        &releases[0],
+        &target,
+        (&values, routes::Siblings::Stay),
+        None,
+    );
     let written = written.map_err(explain)?;
     let changed = changes
         .iter()

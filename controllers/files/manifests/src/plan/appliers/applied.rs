@@ -34,6 +34,8 @@ impl Pass<'_, '_> {
         if let Some(closed) = self.refuse_closed_applier(owner).filter(|_| !is_other) {
             (refusal.message, refusal.remedy) =
                 (format!("{id}: {}", closed.message), closed.remedy);
+            // So the settings of its applier may take the edit.
+            refusal.issue = closed.issue;
         } else if let Some((at, is_missing)) = self.folder.unresolved(id, &object.served().kind)
             && !is_other
         {

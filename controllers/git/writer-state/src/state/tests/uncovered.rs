@@ -1,4 +1,4 @@
-//! Edits that arrive before the appliers of `spec.appliers` are listed.
+//! Edits of a target with `spec.appliers`: their commits, and those that arrive before the appliers are listed.
 
 use model::applications::Applications;
 use model::{ApplierOwner, Sharing};
@@ -73,4 +73,39 @@ fn until_the_appliers_are_listed_any_of_them_may_substitute_secrets() {
         };
         assert_eq!(config.may_name_secrets(), may_name_secrets);
     }
+}
+
+#[test]
+fn each_application_gets_a_commit_unless_a_new_object_may_belong_to_both() {
+    let sizes_of_commits = |messages: Vec<BranchMessage>| {
+        let mut sim = Simulation::new();
+        sim.send(covering(Applications {
+            are_known: true,
+            namespaces: [("team-a".to_owned(), vec![flux("web"), flux("mail")])].into(),
+            reached_namespaces: ["team-a".to_owned()].into(),
+            ..Applications::default()
+        }));
+        while sim.running.is_some() {
+            sim.end_cycle(End::Works);
+        }
+        for message in messages {
+            sim.send(message);
+        }
+        sim.advance(6_000);
+
+        let mut drafts = Vec::new();
+        while let Some(request) = sim.running.clone() {
+            drafts.extend(request.drafts);
+            sim.end_cycle(End::Works);
+        }
+        assert!(sim.unsettled.is_empty());
+        Vec::from_iter(drafts.iter().map(|it| it.entries().len()))
+    };
+
+    let both = || vec![edit_in("web", 1), edit_in("mail", 2)];
+    assert_eq!(sizes_of_commits(both()), [1, 1]);
+
+    let mut with_new_object = both();
+    with_new_object.push(delivery("a", "new", 3, "alice"));
+    assert_eq!(sizes_of_commits(with_new_object), [3]);
 }

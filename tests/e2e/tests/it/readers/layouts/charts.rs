@@ -5,7 +5,7 @@ use crate::readers::layout::Applier::Flux;
 use crate::readers::layout::Destination::{Private, SharedFiles};
 use crate::readers::layout::{Layout, RUN};
 
-const VALUES: &str = "color: blue\n";
+pub(super) const VALUES: &str = "color: blue\n";
 
 /// Both clusters read the HelmRelease, but only staging reads the values file that it names.
 pub(super) fn values_patched_away() -> Layout {

@@ -1,7 +1,8 @@
-//! The layouts of the table. `folders` and `charts` list them, from the `parts` and `documents` that they have in common.
+//! The layouts of the table. `folders`, `charts` and `evidence` list them, from the `parts` and `documents` that they have in common.
 
 mod charts;
 mod documents;
+mod evidence;
 mod folders;
 mod parts;
 
@@ -25,12 +26,20 @@ pub(super) fn of(applier: Applier) -> Vec<Layout> {
             folders::variable_path(),
             folders::variable_own_path(),
             charts::values_patched_away(),
+            evidence::separate_branch(),
+            evidence::promoted_branch(),
+            evidence::other_repository(),
+            evidence::mirror(),
         ],
         Applier::ArgoCd => vec![
             charts::private_values(),
             charts::parent_chart(),
             charts::application_sets(),
             charts::uncovered_root(),
+            evidence::values_that_no_set_names(),
+            evidence::values_of_a_script(),
+            evidence::cluster_generator(),
+            evidence::cluster_generator_twice(),
         ],
     });
     layouts

@@ -1,0 +1,60 @@
+//! Small copies of layouts that public repositories have, beside real appliers and after `init --apply`.
+
+mod argocd;
+mod flux;
+
+use anyhow::{Result, ensure};
+
+use super::company::Company;
+
+/// Ends with the containers of its Pods.
+fn deployment(name: &str, image: &str) -> String {
+    format!(
+        "apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {name}
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {{app: {name}}}
+  template:
+    metadata:
+      labels: {{app: {name}}}
+    spec:
+      containers:
+        - name: app
+          image: example.com/{name}:{image}
+"
+    )
+}
+
+fn write(company: &Company, files: &[(&str, &str)]) -> Result<()> {
+    for (path, text) in files {
+        let text = text.replace("@URL@", &company.remote.url);
+        company
+            .terminal
+            .home
+            .write(&format!("repository/{path}"), text)?;
+    }
+    Ok(())
+}
+
+/// Waits for the commit that adds a text, and compares the lines that it adds and removes in each file.
+fn expect_commit(company: &Company, text: &str, changes: &str) -> Result<()> {
+    let log =
+        format!("git pull --quiet; git log --format= --numstat --pickaxe-all -S '{text}' | xargs");
+    company.wait_for(&log, changes)
+}
+
+fn expect_refusal(company: &Company, command: &str, reason: &str) -> Result<()> {
+    let before = company.our_commits()?;
+    company.run_as("ada", &format!("kubectl {command}"))?;
+    company.wait_to_read(
+        None,
+        "kubectl get gitchanges -n gitops-reverser -o jsonpath={..message}",
+        reason,
+    )?;
+    ensure!(company.our_commits()? == before);
+    Ok(())
+}
