@@ -1497,6 +1497,14 @@ spec:
                     required:
                     - name
                     type: object
+                  promotedBranches:
+                    description: The other branches of the repository that get merges from this one. What an applier deploys from one of them counts as a reader of this branch's files. init finds them in the history.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 256
+                    type: array
                   roots:
                     description: Kustomizations, Applications, ApplicationSets and ResourceSets, as NAMESPACE/NAME; * matches any text. They are covered with their descendants. Whoever may create or change one of them can change any file of the folder.
                     items:

@@ -44,6 +44,8 @@ pub struct RepositoryLayout {
     pub generated_files: Vec<GeneratedFile>,
     /// The branches that get no merges from the target's.
     pub separate_branches: BTreeSet<String>,
+    /// Those that do, or may.
+    pub promoted_branches: BTreeSet<String>,
 }
 
 /// A file that a tool writes from another one.

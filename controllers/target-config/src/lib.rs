@@ -74,6 +74,12 @@ pub fn layout(appliers: &crds::git_target::Appliers) -> RepositoryLayout {
     });
     RepositoryLayout {
         generated_files: generated.collect(),
+        promoted_branches: appliers
+            .promoted_branches
+            .iter()
+            .flatten()
+            .cloned()
+            .collect(),
         separate_branches: appliers
             .separate_branches
             .iter()

@@ -45,6 +45,11 @@ pub struct Appliers {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256), inner(length(min = 1, max = 255)))]
     pub separate_branches: Option<Vec<String>>,
+    /// The other branches of the repository that get merges from this one. What an applier deploys from one of them
+    /// counts as a reader of this branch's files. init finds them in the history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 256), inner(length(min = 1, max = 255)))]
+    pub promoted_branches: Option<Vec<String>>,
     /// The files that a tool writes from another file. No commit changes only such a file. init finds them in the
     /// history; give a file -linguist-generated in .gitattributes if people edit it.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -249,7 +249,7 @@ pub(super) fn target(
         &evidence,
         &choices.stored_generated_files,
         &choices.edited_sources,
-        tree,
+        (tree, &readers),
     )?;
     if evidence.layout() != RepositoryLayout::default() {
         (coverage, readers) = decide(evidence.layout())?;

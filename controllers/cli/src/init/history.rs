@@ -63,7 +63,7 @@ pub(super) fn generated_files(
     evidence: &Evidence,
     stored: &[GeneratedFile],
     confirmed: &[(RepoPath, Option<RepoPath>)],
-    tree: FileTree<'_>,
+    (tree, readers): (FileTree<'_>, &Readers),
 ) -> Result<Vec<GeneratedFile>, Problem> {
     let mut all = Vec::from_iter(evidence.generated.iter().map(|it| GeneratedFile {
         path: it.file.to_string(),
@@ -92,6 +92,15 @@ pub(super) fn generated_files(
             .into());
         }
 
+        if readers.is_deployed(&source)
+            || stored
+                .iter()
+                .chain(&all)
+                .any(|it| it.path == source.as_str())
+        {
+            return Err(format!("--edit-source: {source} is deployed or generated itself, and so is no source; write GENERATED=SOURCE").into());
+        }
+
         all.retain(|it| it.path != file.as_str());
         all.push(GeneratedFile {
             path: file.to_string(),
@@ -111,8 +120,13 @@ pub(super) fn store(evidence: &Evidence, generated: &[GeneratedFile], appliers: 
     if !generated.is_empty() {
         appliers["generatedFiles"] = json!(generated);
     }
-    if !evidence.separate_branches.is_empty() {
-        appliers["separateBranches"] = json!(evidence.separate_branches);
+    for (key, branches) in [
+        ("separateBranches", &evidence.separate_branches),
+        ("promotedBranches", &evidence.promoted_branches),
+    ] {
+        if !branches.is_empty() {
+            appliers[key] = json!(branches);
+        }
     }
 }
 

@@ -80,7 +80,7 @@ pub(super) fn changes(
             fill(spec, &configuration.target.spec, "/helm");
         }
         if upgrades {
-            renew_separate_branches(&configuration.target.spec, spec);
+            renew_branches(&configuration.target.spec, spec);
             for pointer in [
                 "/appliers/watch",
                 "/appliers/watch/versions",
@@ -117,8 +117,14 @@ fn add_cluster_names(wanted: &Value, spec: &mut Value) {
     }
 }
 
-/// A target with `watch.versions` has had its branches once, so somebody has removed one that it lacks.
-fn renew_separate_branches(wanted: &Value, spec: &mut Value) {
+/// Only adds readers. A target with `watch.versions` has had its separate branches once, so somebody has removed one
+/// that it lacks.
+fn renew_branches(wanted: &Value, spec: &mut Value) {
+    let promoted = items(&wanted["appliers"]["promotedBranches"]);
+    if !promoted.is_empty() && !spec["appliers"].is_null() {
+        add_items(&mut spec["appliers"]["promotedBranches"], promoted);
+    }
+
     let mut separate = items(&wanted["appliers"]["separateBranches"]).to_vec();
     if spec.pointer("/appliers/watch/versions").is_some() {
         separate.retain(|it| items(&spec["appliers"]["separateBranches"]).contains(it));

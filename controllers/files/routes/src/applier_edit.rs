@@ -1,5 +1,7 @@
 //! Reads an edit of an Application or an OCIRepository as the versions, images and values that it sets.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use crate::path::{Change, Step, below, changes, get, set};
@@ -30,13 +32,47 @@ fn is_set(value: Option<&Value>) -> bool {
     })
 }
 
+/// Returns the sources of an Application, or the spec of an OCIRepository.
+fn sources(object: &Value) -> impl Iterator<Item = &Value> {
+    let spec = &object["spec"];
+    [spec, &spec["source"]]
+        .into_iter()
+        .chain(spec["sources"].as_array().into_iter().flatten())
+}
+
+/// Returns the comments in the texts of `helm.values`, which may be anything.
+fn comments(application: &Value) -> BTreeSet<&str> {
+    let texts = sources(application).filter_map(|it| it["helm"]["values"].as_str());
+    texts
+        .flat_map(str::lines)
+        .filter_map(|it| Some(it.split_once('#')?.1))
+        .collect()
+}
+
 impl ApplierEdit {
+    /// Whether an object has another chart or repository than its document. Its versions and values then belong to that.
+    pub fn has_other_source(document: &Value, live: &Value) -> bool {
+        let differs = |(written, live): (&Value, &Value)| {
+            let is_other = |key: &&str| {
+                written[key]
+                    .as_str()
+                    .is_some_and(|it| !it.contains("${") && !it.is_empty() && live[key] != it)
+            };
+            ["repoURL", "chart", "path", "url"].iter().any(is_other)
+        };
+        sources(document).zip(sources(live)).any(differs)
+    }
+
     pub fn between(before: &Value, after: &Value) -> Self {
+        let has_new_comment = !comments(after).is_subset(&comments(before));
         let [mut before, mut after] = [before, after].map(Value::clone);
         normalize(&mut before);
         normalize(&mut after);
 
-        let mut edit = Self::default();
+        let mut edit = Self {
+            has_more: has_new_comment,
+            ..Self::default()
+        };
         for change in changes(&before, &after) {
             edit.add(&after, change);
         }
@@ -172,7 +208,11 @@ fn only_versions_images_and_existing_values_are_replacements() {
     let folder =
         json!({"path": "web", "targetRevision": "main", "kustomize": {"images": ["web:1"]}});
 
+    let text = json!({"chart": "web", "helm": {"values": "tag: v1 # pinned\n"}});
+
     for (source, pointer, value, is_replacement) in [
+        (&text, "/helm/values", json!("tag: v2 # pinned\n"), true),
+        (&text, "/helm/values", json!("tag: v2 # private\n"), false),
         (&chart, "/targetRevision", json!("1.1.0"), true),
         (&chart, "/helm/valuesObject/tag", json!("v2"), true),
         (&chart, "/helm/parameters/0/value", json!("2"), true),
@@ -205,5 +245,13 @@ fn only_versions_images_and_existing_values_are_replacements() {
         *edited.pointer_mut(pointer).unwrap() = value;
         let edit = ApplierEdit::between(&application(source), &application(&edited));
         assert_eq!(edit.only_replaces(), is_replacement, "{edited}");
+
+        let has_other_source =
+            ApplierEdit::has_other_source(&application(source), &application(&edited));
+        assert_eq!(
+            has_other_source,
+            ["/chart", "/path"].contains(&pointer),
+            "{edited}"
+        );
     }
 }

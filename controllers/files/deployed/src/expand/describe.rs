@@ -122,8 +122,10 @@ impl Expander<'_, '_> {
     }
 
     fn is_own(&self, source: &Source) -> bool {
+        let is_promoted = self.sources.has_repository_of(source)
+            && self.promoted_branches.contains(&source.branch);
         !format!("{}{}", source.url, source.branch).contains(INSTANCE)
-            && self.sources.is_followed_by(source)
+            && (is_promoted || self.sources.is_followed_by(source))
     }
 
     /// Whether a source has the same layout, and is known to get none of our commits.
@@ -159,7 +161,7 @@ impl Expander<'_, '_> {
         // Every repository has a top directory, and any fits a placeholder, so these paths are no evidence for ours.
         let is_ours = match &deployment.source {
             Some(source) if build.path == FolderPath::root() => {
-                self.is_own(source) && self.sources.contains(source)
+                self.is_own(source) && self.sources.has_repository_of(source)
             }
             Some(source) => self.is_own(source),
             None => build.path != FolderPath::root() && build.path.as_str() != UNKNOWN,

@@ -105,6 +105,8 @@ pub(crate) struct Expander<'a, 'h> {
     pub(crate) unresolved: BTreeSet<String>,
     /// The branches that never get our commits.
     pub(crate) separate_branches: BTreeSet<String>,
+    /// Those that get them later.
+    pub(crate) promoted_branches: BTreeSet<String>,
     /// The source of the root that is being followed, if that is in another repository.
     foreign_root: Option<Source>,
     /// The other branches or tags of the repository that appliers follow.
@@ -191,6 +193,7 @@ impl<'a, 'h> Expander<'a, 'h> {
             pending: None,
             unresolved: BTreeSet::new(),
             separate_branches: BTreeSet::new(),
+            promoted_branches: BTreeSet::new(),
             foreign_root: None,
             other_revisions: BTreeSet::new(),
             set_files: SetFiles::default(),

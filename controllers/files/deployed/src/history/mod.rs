@@ -80,6 +80,7 @@ impl Evidence {
         RepositoryLayout {
             generated_files: self.generated.iter().map(unconfirmed).collect(),
             separate_branches: self.separate_branches.clone(),
+            promoted_branches: self.promoted_branches.clone(),
         }
     }
 }

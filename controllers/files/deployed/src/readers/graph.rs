@@ -155,6 +155,9 @@ impl Graph {
         expander
             .separate_branches
             .clone_from(&view.layout.separate_branches);
+        expander
+            .promoted_branches
+            .clone_from(&view.layout.promoted_branches);
         let mut live = Live::resolve(expander, view)?;
         let mut search = Search::default();
         for applier in &live.appliers {

@@ -11,12 +11,12 @@ use manifests::{Decision, Mode, Outcome, Policy};
 use model::{ApplierOwner, Edit, FileTree, ReadError, Refusal, RefusalCode, RepoPath};
 use routes::{ApplierEdit, Files, NewParameter, Route, Siblings, Site};
 
-use crate::Planner;
-use crate::conflicts::steps_changing;
+use crate::conflicts::{Committer, steps_changing};
 use crate::doubts::refusal;
 use crate::parents::Parents;
 use crate::secrets::Secrets;
 use crate::settings::add_files;
+use crate::{Live, Planner};
 
 const BY_HAND: &str = "make the change in Git";
 
@@ -137,7 +137,8 @@ fn propose(
                 "Git does not give all of that set, or spec.appliers.routes is not All",
             ));
         };
-        if change.conflicts_with(&declared) {
+        // After our own commit, the set still gives the old value for a while.
+        if change.conflicts_with(&declared) && has_newer_commit(planner.live, edit, |_| true) {
             return Err(declined(
                 RefusalCode::GitMayBeAhead,
                 edit,
@@ -236,16 +237,25 @@ fn write_parameters(
             Some(&mut parents),
         )?
         .files;
-    let is_written = |file: &RepoPath| files.contains_key(file);
-    let mut newer = planner.live.iter().flat_map(|it| {
-        steps_changing(it.commits, it.commits.since(&edit.timing).steps, is_written)
-    });
-    match newer.next() {
-        Some(_) => Err(declined(
+    match has_newer_commit(planner.live, edit, |file| files.contains_key(file)) {
+        true => Err(declined(
             RefusalCode::GitMayBeAhead,
             edit,
             "a commit has changed its values since",
         )),
-        None => Ok(files),
+        false => Ok(files),
     }
+}
+
+/// Whether somebody else may have changed one of some files since an edit.
+fn has_newer_commit(
+    live: Option<&Live<'_>>,
+    edit: &Edit,
+    is_among: impl Fn(&RepoPath) -> bool,
+) -> bool {
+    live.is_none_or(|live| {
+        let since = live.commits.since(&edit.timing);
+        let steps = steps_changing(live.commits, since.steps, is_among);
+        since.has_gap || steps.iter().any(|it| it.made_by != Committer::Us)
+    })
 }

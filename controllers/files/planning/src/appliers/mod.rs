@@ -135,7 +135,7 @@ fn before(edit: &Edit) -> Option<Value> {
     for field in edit.changed_fields()? {
         match &edit.old_values().iter().find(|it| it.field == *field)?.old {
             Old::Value(old) | Old::Applied(old) | Old::Proven(old) => {
-                model::fields::put(&mut before, field, old.clone())
+                model::fields::put(&mut before, field, old.clone());
             }
             Old::Absent => copy_fields(&mut before, &Value::Null, std::slice::from_ref(field)),
             Old::NotFromGit => return None,
@@ -155,6 +155,9 @@ fn split(edit: &Edit, document: Option<&Value>) -> (Vec<FieldPath>, Vec<FieldPat
     };
 
     let live = Value::from(edit.value());
+    if ApplierEdit::has_other_source(&in_git, &live) {
+        return (Vec::new(), fields.to_vec());
+    }
     fields.iter().cloned().partition(|field| {
         let mut after = in_git.clone();
         copy_fields(&mut after, &live, std::slice::from_ref(field));
@@ -171,7 +174,7 @@ fn beyond_versions(edit: &Edit, fields: &[FieldPath]) -> Refusal {
 
 fn not_written(id: &ResourceId, what: &str) -> Refusal {
     let message = format!(
-        "of {id}, only a version, an image or a Helm value that Git already sets is committed, so {what} is not written"
+        "of {id}, only a version, an image or a Helm value that its own document already has is committed, for the same chart, so {what} is not written"
     );
     refusal(RefusalCode::NotWatched, id, &message, NEEDS_APPLIERS)
 }
@@ -214,7 +217,7 @@ fn decide(outcome: &mut Outcome, id: &ResourceId, decision: Decision) {
         ),
         Ok(at) => match (&mut outcome.decisions[at].decision, decision) {
             (Decision::Edited { .. }, Decision::Refused(refusal)) => {
-                drop(outcome.partly_refused.insert(id.clone(), *refusal))
+                drop(outcome.partly_refused.insert(id.clone(), *refusal));
             }
             (earlier @ Decision::NoChange, decision) => *earlier = decision,
             _ => {}

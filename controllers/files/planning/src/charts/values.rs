@@ -188,7 +188,7 @@ impl Work<'_> {
             match self.effects_on_siblings(program, (earlier, release), written, others) {
                 Ok(effects) => found.side_effects.extend(effects),
                 Err(Stop::Refused(failure)) if !failure.is_transient => {
-                    result = Err(failure.into())
+                    result = Err(failure.into());
                 }
                 Err(stop) => return Err(stop),
             }

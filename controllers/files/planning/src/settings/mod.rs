@@ -22,7 +22,7 @@ use serde_json::Value;
 
 use self::conflicts::{AtTip, Decided, Weighed, weigh};
 pub(crate) use self::outcome::add_files;
-use self::outcome::refusal_of;
+use self::outcome::{has_substituted_value, refusal_of};
 use crate::Planner;
 use crate::autoscalers::{Listed, has_count, replicas};
 use crate::doubts::refusal;
@@ -118,7 +118,10 @@ fn has_open_fields(edit: &Edit, policy: &Policy, outcome: &Outcome) -> bool {
             is_for_other_readers(refusal) || refusal.code == RefusalCode::SuppliedByApplier
         }
         // The live applier has the edited value, and the settings in Git have another.
-        None => policy.rejected.fields.contains_key(edit.id()),
+        None => {
+            policy.rejected.fields.contains_key(edit.id())
+                || has_substituted_value(edit.id(), outcome)
+        }
     }
 }
 

@@ -12,6 +12,12 @@ pub(super) fn refusal_of<'o>(outcome: &'o Outcome, id: &ResourceId) -> Option<&'
     outcome.refusal_of(outcome.decisions.iter().find(|it| it.id == *id)?)
 }
 
+/// Whether an edit is left out because its value fits a `${…}` token.
+pub(super) fn has_substituted_value(id: &ResourceId, outcome: &Outcome) -> bool {
+    let omitted = outcome.differences.omitted.get(id);
+    omitted.is_some_and(|it| it.code == RefusalCode::SubstitutedValue)
+}
+
 /// Adds why the settings take no edit to the refusal of its document.
 pub(super) fn with_obstacle(id: &ResourceId, obstacle: Obstacle, outcome: &Outcome) -> Refusal {
     let mut result = refusal_of(outcome, id).cloned().unwrap_or_else(|| {
@@ -57,6 +63,9 @@ pub(super) fn refuse(id: &ResourceId, mut refusal: Refusal, outcome: &mut Outcom
 /// Records that Git deploys an edit with these further files.
 pub(super) fn accept(edit: Edit, files: Files, folder: &Folder, outcome: &mut Outcome) {
     let id = &edit.id().clone();
+    if has_substituted_value(id, outcome) {
+        outcome.differences.omitted.remove(id);
+    }
     let Some(decided) = outcome.decisions.iter_mut().find(|it| it.id == *id) else {
         return;
     };

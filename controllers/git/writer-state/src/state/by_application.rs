@@ -13,10 +13,19 @@ fn application_of(entry: &Delivery) -> Option<&ApplierOwner> {
         .filter(|it| !matches!(it, ApplierOwner::Manager { .. }))
 }
 
+fn is_application(entry: &Delivery) -> bool {
+    let type_id = &entry.object_id().type_id;
+    (&*type_id.group, &*type_id.resource) == ("argoproj.io", "applications")
+}
+
 /// Whether two changes need one commit. A new object has no mark, and any object of its namespace may refer to it.
 fn belong_together(one: &Delivery, other: &Delivery) -> bool {
     let [own, others] = [one, other].map(|it| it.object_id().namespace.as_ref());
     match (application_of(one), application_of(other)) {
+        // They have the mark of their common parent.
+        (Some(_), Some(_)) if [one, other].into_iter().all(is_application) => {
+            one.object_id() == other.object_id()
+        }
         (Some(one), Some(other)) => one == other,
         _ => own.zip(others).is_none_or(|(own, others)| own == others),
     }

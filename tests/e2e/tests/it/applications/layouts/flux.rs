@@ -105,6 +105,16 @@ fn edits_change_the_lines_that_a_maintainer_would() -> Result<()> {
         )?;
         expect_commit(&company, "mail:v2", "1 1 apps/web/web.yaml")?;
         expect_commit(&company, "MAIL_TAG: v2", "1 1 clusters/prod/settings.yaml")?;
+
+        // Flux has not applied that yet.
+        company.run_as(
+            "ada",
+            "kubectl set image deploy/mail -n shop app=example.com/mail:v1",
+        )?;
+        company.wait_for(
+            "git pull --quiet; grep MAIL_TAG clusters/prod/settings.yaml",
+            "MAIL_TAG: v1",
+        )?;
         expect_refusal(
             &company,
             "set image deploy/spool -n shop app=example.com/spool:v2",

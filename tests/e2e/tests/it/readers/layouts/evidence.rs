@@ -29,12 +29,12 @@ pub(super) fn other_repository() -> Layout {
     .with_evidence("")
 }
 
-/// A repository of the same name may be a copy of ours.
-pub(super) fn mirror() -> Layout {
+/// Only the other cluster knows that variable.
+pub(super) fn unknown_repository() -> Layout {
     with_other_source(
-        "mirror",
+        "unknown-repository",
         SharedFolder(&["prod-2"]),
-        (URL, "https://git.example.com/acme/@RUN@"),
+        (URL, "https://git.example.com/acme/${REPOSITORY}"),
     )
     .with_evidence("")
 }
@@ -62,28 +62,28 @@ fn with_other_source(
     layout
 }
 
-/// The cluster's own values file is generated, so only the common one can take the edit.
+/// The cluster's own values file is generated, so that it cannot take the edit.
 pub(super) fn values_that_no_set_names() -> Layout {
-    with_retired_values("values-of-no-set", Private)
+    with_retired_values("values-of-no-set")
+        .file(".gitattributes", "values/web.yaml linguist-generated\n")
 }
 
 pub(super) fn values_of_a_script() -> Layout {
     let command = "helm template web charts/web -f values/common.yaml -f values/retired.yaml";
-    with_retired_values("values-of-a-script", SharedFiles(&["retired"]))
+    with_retired_values("values-of-a-script")
         .file("install.sh", command.replace("retired", "$STAGE"))
         .cluster("retired", "values/retired.yaml", &[command])
 }
 
-fn with_retired_values(name: &'static str, destination: Destination) -> Layout {
+fn with_retired_values(name: &'static str) -> Layout {
     let files = "/values/common.yaml\n            - /values/{{ .app }}.yaml";
     let set = application_set(RUN, "charts/web", "FILES").replace("FILES", files);
-    let layout = Layout::new(name, "values", destination)
+    let layout = Layout::new(name, "values", Private)
         .chart("charts/web")
         .file("values/common.yaml", VALUES)
         .file("values/web.yaml", "color2: grey\ncolor3: grey\n")
         .file("values/retired.yaml", "color2: brown\ncolor3: brown\n")
-        .append("charts/web/values.yaml", "color2: none\ncolor3: none\n")
-        .file(".gitattributes", "values/web.yaml linguist-generated\n");
+        .append("charts/web/values.yaml", "color2: none\ncolor3: none\n");
     with_set(
         layout,
         "staging",

@@ -29,7 +29,7 @@ pub(super) fn of(applier: Applier) -> Vec<Layout> {
             evidence::separate_branch(),
             evidence::promoted_branch(),
             evidence::other_repository(),
-            evidence::mirror(),
+            evidence::unknown_repository(),
         ],
         Applier::ArgoCd => vec![
             charts::private_values(),
