@@ -18,11 +18,18 @@ spec:
       namespace: orchard
     cluster: [vineyard]
     sharedWith: [clusters/production/02]
+    separateBranches: [edge]
+    promotedBranches: [production]
+    generatedFiles:
+      - path: values/web.yaml
+        source: input/web.yaml.gotmpl
+        editSource: true
     routes: All
     allowSaves: true
     watch:
       namespaces: [orchard]
       clusterScoped: true
+      versions: true
       appliers: true
   clusterName: vineyard
   overrides:

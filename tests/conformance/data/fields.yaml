@@ -193,6 +193,13 @@ GitTarget:
   - {path: "spec.appliers.kubeProviderRef.namespace", type: "string", list: field table}
   - {path: "spec.appliers.roots", type: "[]string", required: true, list: field table}
   - {path: "spec.appliers.sharedWith", type: "[]string", list: field table}
+  - {path: "spec.appliers.separateBranches", type: "[]string", list: field table}
+  - {path: "spec.appliers.promotedBranches", type: "[]string", list: field table}
+  - {path: "spec.appliers.generatedFiles", type: "[]Object", list: field table}
+  - {path: "spec.appliers.generatedFiles[].path", type: "string", required: true, list: field table}
+  - {path: "spec.appliers.generatedFiles[].source", type: "string", required: true, list: field table}
+  - {path: "spec.appliers.generatedFiles[].editSource", type: "boolean", list: field table}
+  - {path: "spec.appliers.watch.versions", type: "boolean", list: field table}
   - {path: "spec.appliers.routes", type: "string", enum: ["Basic", "All"], list: field table}
   - {path: "spec.appliers.allowSaves", type: "boolean", list: field table}
   - {path: "spec.appliers.watch", type: "Object", list: field table}

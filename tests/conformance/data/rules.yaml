@@ -40,7 +40,7 @@ objects:
     kubeProviderRef: {name: cluster}
     path: apps
     capture: Edits
-    appliers: {roots: [a/a], kubeProviderRef: {name: hub}, cluster: [a], watch: {namespaces: [a]}, sharedWith: [a]}
+    appliers: {roots: [a/a], kubeProviderRef: {name: hub}, cluster: [a], watch: {namespaces: [a]}, sharedWith: [a], separateBranches: [a], promotedBranches: [b], generatedFiles: [{path: a, source: b}]}
     clusterName: a
   GitTargetWithCleanup:
     gitBranchRef: {name: branch}
@@ -2066,6 +2066,8 @@ cases:
   - at:
       - GitTarget spec.appliers.watch.namespaces
       - GitTarget spec.appliers.sharedWith
+      - GitTarget spec.appliers.separateBranches
+      - GitTarget spec.appliers.promotedBranches
     object: GitTargetWithAppliers
     accepted: {list: a%, times: 256}
     refused: {list: a%, times: 257}
@@ -2111,6 +2113,8 @@ cases:
   - at:
       - GitTarget spec.appliers.cluster[0]
       - GitTarget spec.appliers.sharedWith[0]
+      - GitTarget spec.appliers.separateBranches[0]
+      - GitTarget spec.appliers.promotedBranches[0]
       - GitTarget spec.appliers.kubeProviderRef.name
       - GitTarget spec.appliers.kubeProviderRef.namespace
     object: GitTargetWithAppliers
@@ -2119,7 +2123,40 @@ cases:
     says:
       - "PLACE: Invalid value: \"\": PLACE in body should be at least 1 chars long"
   - at:
+      - GitTarget spec.appliers.separateBranches[0]
+      - GitTarget spec.appliers.promotedBranches[0]
+    object: GitTargetWithAppliers
+    accepted: {text: a, times: 255}
+    refused: {text: a, times: 256}
+    says:
+      - "PLACE: Too long: may not be more than 255 bytes"
+  - at:
+      - GitTarget spec.appliers.generatedFiles
+    object: GitTargetWithAppliers
+    accepted: {repeat: {path: a, source: b}, times: 1000}
+    refused: {repeat: {path: a, source: b}, times: 1001}
+    says:
+      - "PLACE: Too many: 1001: must have at most 1000 items"
+  - at:
+      - GitTarget spec.appliers.generatedFiles[0].path
+      - GitTarget spec.appliers.generatedFiles[0].source
+    object: GitTargetWithAppliers
+    accepted: UNCHANGED
+    refused: ABSENT
+    says:
+      - "PLACE: Required value"
+  - at:
+      - GitTarget spec.appliers.generatedFiles[0].path
+      - GitTarget spec.appliers.generatedFiles[0].source
+    object: GitTargetWithAppliers
+    accepted: .github/a.yaml
+    refused: a/../b
+    says:
+      - "PLACE: Invalid value: \"a/../b\": PLACE in body should match '^(\\.?[^/.\\\\\\x00-\\x1f][^/\\\\\\x00-\\x1f]*/)*\\.?[^/.\\\\\\x00-\\x1f][^/\\\\\\x00-\\x1f]*$'"
+  - at:
       - GitTarget spec.appliers.sharedWith[0]
+      - GitTarget spec.appliers.generatedFiles[0].path
+      - GitTarget spec.appliers.generatedFiles[0].source
     object: GitTargetWithAppliers
     accepted: {text: a, times: 1024}
     refused: {text: a, times: 1025}

@@ -312,7 +312,7 @@ spec:
         &[
             "same lines scale [argocd]",
             "edit: Deployment shop/web spec.replicas",
-            "cannot be rendered upgrade [argocd] a remote chart",
+            "same lines image upgrade [argocd]",
         ],
     );
     assert_has(

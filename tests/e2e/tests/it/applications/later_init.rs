@@ -84,7 +84,10 @@ fn flags_change_only_what_they_name(company: &Company) -> Result<()> {
         "suspend",
     ];
     let settings = settings.map(|path| spec(company, path).unwrap_or_default());
-    ensure!(settings == [RECIPIENT, "1s", "{}", "false"], "{settings:?}");
+    ensure!(
+        settings == [RECIPIENT, "1s", r#"{"versions":true}"#, "false"],
+        "{settings:?}"
+    );
     Ok(())
 }
 
