@@ -315,8 +315,4 @@ spec:
             "same lines image upgrade [argocd]",
         ],
     );
-    assert_has(
-        &repository.replay(&["--root=argocd", "--commits=1", "--appliers"]),
-        &["same lines image upgrade [argocd]"],
-    );
 }

@@ -1,6 +1,6 @@
 //! Plans a new image tag for a workload of each application, as the operator would, and writes nothing.
 //!
-//! `edit` makes up that edit, `answers` stands in for the operator's Helm and cluster, and `result` reads the plan.
+//! `edit` makes up that edit, `answers` runs Helm and reads the cluster for the planner, and `result` reads the plan.
 
 mod answers;
 mod edit;

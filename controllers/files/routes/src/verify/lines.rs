@@ -7,7 +7,7 @@ use model::{FileTree, RepoPath};
 use serde_json::Value;
 
 use crate::document::without;
-use crate::path::{Change, changes, get, set};
+use crate::path::{Change, Step, changes, get, set};
 use crate::text::text_of;
 use crate::{Declaration, Helm, Obstacle, Route, Siblings, Site, Stop, lend};
 
@@ -35,8 +35,20 @@ pub(crate) type Verify<'a> =
     dyn FnMut(&LineGoal<'_>, &RepoPath, FileTree<'_>) -> Result<Verdict, Stop> + 'a;
 
 impl LineGoal<'_> {
+    /// Returns the value's key, or the name of the parameter that has it.
+    fn name(&self) -> String {
+        let parameter = match &self.change.path[..] {
+            [item @ .., Step::Key(key)] if key == "value" => get(self.wanted, item),
+            _ => None,
+        };
+        let name = parameter.as_ref().and_then(|it| it["name"].as_str());
+        name.or(self.change.keys().last())
+            .unwrap_or_default()
+            .to_owned()
+    }
+
     pub(crate) fn is_image(&self) -> bool {
-        let key = self.change.keys().last().unwrap_or_default().to_lowercase();
+        let key = self.name().to_lowercase();
         self.change.old.is_some()
             && ["image", "tag", "digest", "version"]
                 .iter()

@@ -48,6 +48,22 @@ fn each_value_is_written_where_it_is_set_and_a_new_one_not_beside_the_image() {
 }
 
 #[test]
+fn a_glob_gives_its_files_in_lexical_order() {
+    let web = application("web", "/prod/values/*.yaml");
+    let files = [
+        ("prod/web.yaml", &*web),
+        ("prod/values/10-size.yaml", SIZE),
+        ("prod/values/20-default.yaml", TAG),
+        ("prod/values/30-release.yaml", TAG),
+        CHART,
+    ];
+    assert_eq!(
+        files_for(&files, &Setup::default())[..2],
+        ["prod/values/30-release.yaml", "prod/values/10-size.yaml"]
+    );
+}
+
+#[test]
 fn a_common_file_is_overridden_in_the_innermost_own_layer() {
     let web = application("web", "/prod/common.yaml, /prod/a.yaml, /prod/b.yaml");
     let other = application("other", "/prod/common.yaml");

@@ -29,6 +29,43 @@ spec:
     )
 }
 
+/// Writes a chart with one template.
+fn write_chart(company: &Company, name: &str, values: &str, template: &str) -> Result<()> {
+    let metadata = format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n");
+    write(
+        company,
+        &[
+            (&format!("charts/{name}/Chart.yaml"), &metadata),
+            (&format!("charts/{name}/values.yaml"), values),
+            (&format!("charts/{name}/templates/workload.yaml"), template),
+        ],
+    )
+}
+
+/// Has the applier fetch the branch until a Deployment has this tag.
+fn expect_deployed(company: &Company, fetch: &str, name: &str, tag: &str) -> Result<()> {
+    let image = format!("kubectl get deploy/{name} -n shop -o jsonpath={{..image}} | cut -d: -f2");
+    company.wait_for(&format!("{fetch} > /dev/null; sleep 1; {image}"), tag)
+}
+
+/// Pushes a release that gives a Deployment the tag `released`, and then reverts it.
+fn release_and_revert(
+    company: &Company,
+    (fetch, script): (&str, &str),
+    name: &str,
+    fix: &str,
+) -> Result<()> {
+    company.push(script)?;
+    let release = company.run("git rev-parse HEAD")?;
+    expect_deployed(company, fetch, name, "released")?;
+
+    company.run(&format!(
+        "git pull --quiet; git revert --no-edit {}; git push --quiet",
+        release.trim()
+    ))?;
+    expect_deployed(company, fetch, name, fix)
+}
+
 fn write(company: &Company, files: &[(&str, &str)]) -> Result<()> {
     for (path, text) in files {
         let text = text.replace("@URL@", &company.remote.url);

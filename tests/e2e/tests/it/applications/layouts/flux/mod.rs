@@ -1,13 +1,15 @@
 //! A branch for each cluster, variables in a ConfigMap, and one folder in two namespaces.
 
+mod charts;
+
 use anyhow::{Result, ensure};
 use e2e::env::OPERATOR_NAMESPACE;
 use serde_json::json;
 use testkit::appliers::Flux;
 
-use super::{deployment, expect_commit, expect_refusal, write};
+use super::{deployment, expect_commit, expect_refusal, release_and_revert, write};
 use crate::applications::company::{Company, TARGET};
-use crate::applications::flux::bootstrap;
+use crate::applications::flux::{FETCH, bootstrap};
 
 const SETTINGS: &str = "apiVersion: v1
 kind: ConfigMap
@@ -115,6 +117,14 @@ fn edits_change_the_lines_that_a_maintainer_would() -> Result<()> {
             "git pull --quiet; grep MAIL_TAG clusters/prod/settings.yaml",
             "MAIL_TAG: v1",
         )?;
+        let release = "sed -i 's/MAIL_TAG: .*/MAIL_TAG: released/' clusters/prod/settings.yaml";
+        // Flux may apply a commit to `mail` before the ConfigMap has it, and then waits for the interval.
+        let fetch = format!(
+            "{{ {FETCH}; {}; }}",
+            FETCH.replace("gitrepository flux-system", "kustomization mail")
+        );
+        release_and_revert(&company, (&fetch, release), "mail", "v1")?;
+
         expect_refusal(
             &company,
             "set image deploy/spool -n shop app=example.com/spool:v2",
@@ -126,7 +136,7 @@ fn edits_change_the_lines_that_a_maintainer_would() -> Result<()> {
             "east-fix",
             "clusters/prod/teams.yaml",
         )?;
-        company.run(crate::applications::flux::FETCH)?;
+        company.run(FETCH)?;
         company.wait_for(
             "kubectl get kustomizations east west -n flux-system -o jsonpath={..images..newTag}",
             "east-fix",

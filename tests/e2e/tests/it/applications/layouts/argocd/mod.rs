@@ -1,5 +1,7 @@
 //! Values that a pipeline generates, cluster generators, and edits of Applications.
 
+mod charts;
+
 use std::os::unix::fs::symlink;
 
 use anyhow::{Result, ensure};
@@ -8,11 +10,13 @@ use serde_json::json;
 use testkit::appliers::ArgoCd;
 use testkit::{Tool, Tools};
 
-use super::{deployment, expect_commit, expect_refusal, write};
+use super::{deployment, expect_commit, expect_refusal, release_and_revert, write, write_chart};
 use crate::applications::argocd;
 use crate::applications::company::{Company, TARGET};
 
 const RELEASE: &str = r#"for file in generated/api.yaml input/api.yaml.gotmpl; do sed -i "s/tag: .*/tag: v$number/" $file; done"#;
+const FETCH: &str =
+    "kubectl annotate applications --all -n argocd --overwrite argocd.argoproj.io/refresh=normal";
 const CLUSTERS: &str = "{clusters: {}}";
 const LIST: &str = "{list: {elements: [{name: list}]}}";
 
@@ -46,19 +50,11 @@ spec:
 
 fn deploy(company: &Company) -> Result<()> {
     for name in ["api", "mail", "tax"] {
-        write(
+        write_chart(
             company,
-            &[
-                (
-                    &format!("charts/{name}/Chart.yaml"),
-                    &format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n"),
-                ),
-                (&format!("charts/{name}/values.yaml"), "tag: v0\n"),
-                (
-                    &format!("charts/{name}/templates/workload.yaml"),
-                    &deployment(name, "{{ .Values.tag }}"),
-                ),
-            ],
+            name,
+            "tag: v0\n",
+            &deployment(name, "{{ .Values.tag }}"),
         )?;
     }
     write(
@@ -132,6 +128,9 @@ fn a_generated_file_changes_only_with_its_source(company: &Company) -> Result<()
         "confirmed",
         "1 1 generated/api.yaml 1 1 input/api.yaml.gotmpl",
     )?;
+    let release = "sed -i 's/tag: .*/tag: released/' generated/api.yaml input/api.yaml.gotmpl";
+    release_and_revert(company, (FETCH, release), "api", "confirmed")?;
+
     expect_refusal(company, &set_tag("$(id)"), "only a value of letters")
 }
 
@@ -159,7 +158,13 @@ fn edits_of_applications_set_only_what_git_has(company: &Company) -> Result<()> 
         "from-the-ui",
         "values/mail-list.yaml",
     )?;
-    company.run("kubectl annotate applications --all -n argocd --overwrite argocd.argoproj.io/refresh=normal")?;
+    // The set has taken the parameter back, so this edit starts from the first one's commit.
+    company.edit(
+        &set_parameters("mail-list", &[["tag", "once-more"]]),
+        "once-more",
+        "values/mail-list.yaml",
+    )?;
+    company.run(FETCH)?;
     company.wait_to_read(None, "kubectl reverser status", "is in sync")?;
 
     expect_refusal(
@@ -170,14 +175,19 @@ fn edits_of_applications_set_only_what_git_has(company: &Company) -> Result<()> 
     company.assert_unwritten("private")
 }
 
-#[test]
-#[ignore = "suite argocd"]
-fn edits_change_the_lines_that_a_maintainer_would() -> Result<()> {
+fn start() -> Result<Company> {
     ArgoCd::prepare_and_isolate()?;
-    let mut company = Company::start(&json!({"helmValues": {"enabled": true}}))?;
+    let company = Company::start(&json!({"helmValues": {"enabled": true}}))?;
     for (tool, program) in Tools::ensure(&[Tool::Helm])?.iter() {
         symlink(program, company.terminal.home.path(tool.name()))?;
     }
+    Ok(company)
+}
+
+#[test]
+#[ignore = "suite argocd"]
+fn edits_change_the_lines_that_a_maintainer_would() -> Result<()> {
+    let mut company = start()?;
     let _deployer = argocd::deploy(&company, &company.env.control_plane)?;
     deploy(&company)?;
     company.env.start_operator()?;
