@@ -66,6 +66,29 @@ rules:
     resources: [resourcesets]
     verbs: [list]
 ---
+# All that an editor needs, to be bound in her namespace if her rights do not come from the built-in role edit.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: gitops-reverser-editor
+  labels:
+    app.kubernetes.io/name: gitops-reverser
+    app.kubernetes.io/instance: gitops-reverser
+    app.kubernetes.io/version: "0.1.0"
+rules:
+  - apiGroups: [views.configbutler.ai]
+    resources: [branchstatuses, gitchanges, gitoverrides, placementpreviews, refusalexplanations]
+    verbs: [get, list, watch]
+  - apiGroups: [views.configbutler.ai]
+    resources: [placementreviews]
+    verbs: [create]
+  - apiGroups: [configbutler.ai]
+    resources: [gittargets]
+    verbs: [get, list, watch]
+  - apiGroups: [configbutler.ai]
+    resources: [commitrequests]
+    verbs: [create, get, list, watch]
+---
 # Users who can view a namespace can read its views.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -430,6 +453,7 @@ spec:
   selector:
     app.kubernetes.io/name: gitops-reverser
     app.kubernetes.io/instance: gitops-reverser
+    configbutler.ai/serves-metrics: "true"
   ports:
     - name: metrics
       port: 8080
@@ -463,6 +487,7 @@ spec:
         app.kubernetes.io/name: gitops-reverser
         app.kubernetes.io/instance: gitops-reverser
         app.kubernetes.io/version: "0.1.0"
+        configbutler.ai/serves-metrics: "true"
     spec:
       serviceAccountName: gitops-reverser
       terminationGracePeriodSeconds: 330

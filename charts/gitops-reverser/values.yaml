@@ -120,6 +120,9 @@ rbac:
   # -- Let the operator read Flux Kustomizations and GitRepositories and Argo CD Applications, to detect
   # shared folders. watchTypes.mode=any includes these rights.
   readAppliers: true
+  # -- Bind the role extension-apiserver-authentication-reader in kube-system. Where that namespace is protected, set
+  # false, and a ClusterRole gives the same right.
+  kubeSystemBinding: true
   # -- Which types the operator may read in its own cluster: any, or only the selected ones.
   watchTypes:
     mode: any
@@ -264,6 +267,10 @@ attribution:
     keepLive: auto
   # -- Rules that give users a name and an email in commits. See docs/guides/attribution.md.
   authorMapping: []
+  # -- The usernames of Flux or Argo CD, if they are no service accounts. One may end with *. See docs/start/platforms.md.
+  appliers: []
+  # -- The usernames of further controllers, in the same form. What they write is no edit.
+  controllers: []
   # -- Set commit authors from audit events, with or without admission. See docs/guides/audit.md.
   enabled: false
   transport: redis

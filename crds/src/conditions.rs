@@ -237,6 +237,8 @@ words! {
         SharedByClusters = "SharedByClusters",
         /// The operator may not annotate an applier or its source.
         AnnotationForbidden = "AnnotationForbidden",
+        /// A user that is not known as an applier has reverted an edit with the field manager of one.
+        UnknownApplier = "UnknownApplier",
         /// The edits that are kept live cannot be stored for the next process.
         ProtectionsNotStored = "ProtectionsNotStored",
         /// The edits that the last process kept live could not be read.

@@ -320,6 +320,10 @@ pub struct CommitSettings {
     /// Go templates for commit messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<MessageTemplates>,
+    /// The domain of the email of an author who has none. Defaults to noreply.cluster.local.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 128), regex(pattern = r"^([a-z0-9-]+\.)+[a-z]{2,}$"))]
+    pub email_domain: Option<String>,
 }
 
 /// The two timers of a commit window.

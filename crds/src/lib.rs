@@ -22,6 +22,7 @@ pub mod conditions;
 pub mod decode;
 pub mod duration;
 pub mod grants;
+pub mod installed;
 pub mod reference_pages;
 pub mod references;
 mod schema;

@@ -377,6 +377,8 @@ fn each_unwritten_entry_of_an_object_has_its_own_name_and_a_restricted_author() 
             email: None,
             impersonated_by: None,
             is_mapped: false,
+            access_details: model::AccessDetails::default(),
+            role: None,
             groups: model::Groups::default(),
         }),
         since: 0,

@@ -236,8 +236,12 @@ impl WebhookKeeper {
         excluded: &mut BTreeSet<String>,
     ) -> Result<(Plan, bool), RegistrationError> {
         origins::refresh(&self.client, wanted, origins).await?;
-        let unwatched =
-            unwatched::entries(&self.unwatched_path, &self.edit_scopes.borrow(), wanted);
+        let unwatched = unwatched::entries(
+            &self.unwatched_path,
+            &self.edit_scopes.borrow(),
+            wanted,
+            self.source.named_appliers(),
+        );
         let plan = plan::plan(&self.path, wanted, origins, protects, unwatched);
         let api = Api::<ValidatingWebhookConfiguration>::all(self.client.clone());
         let mut stored = api
@@ -272,7 +276,11 @@ impl WebhookKeeper {
         let protected =
             protected.filter_map(|id| Some((id.type_id, Scope::Namespace(id.namespace?))));
         let covered = BTreeSet::from_iter(watched.chain(protected).filter(|_| protects));
-        let planned = Vec::from_iter(mutating::entry(path, namespace, &covered));
+        let planned = Vec::from_iter(mutating::entry(
+            path,
+            (namespace, self.source.named_appliers()),
+            &covered,
+        ));
 
         let api = Api::<MutatingWebhookConfiguration>::all(self.client.clone());
         let mut stored = match api.get(&self.name).await {

@@ -10,7 +10,7 @@ use k8s_openapi::api::admissionregistration::v1::{
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use model::keep_live::{applier_condition, is_protectable};
-use model::{Namespace, Scope, TypeId};
+use model::{Namespace, Scope, TypeId, Usernames};
 use serde_json::json;
 
 use super::plan::{MAX_NAMES, client_config, operations};
@@ -22,7 +22,7 @@ const CHANGES_SOMETHING: &str = "object != oldObject";
 /// the API server's defaults, so that a stored entry equals it.
 pub(super) fn entry(
     path: &str,
-    own_namespace: &Namespace,
+    (own_namespace, named_appliers): (&Namespace, &Usernames),
     covered: &BTreeSet<(TypeId, Scope)>,
 ) -> Option<MutatingWebhook> {
     let covered = covered.iter();
@@ -41,7 +41,7 @@ pub(super) fn entry(
 
     let excluded = [&UNCOVERED_NAMESPACES[..], &[own_namespace.as_str()]].concat();
     let conditions = [
-        ("is-applier", applier_condition()),
+        ("is-applier", applier_condition(named_appliers)),
         (
             "is-not-excluded",
             format!("!(request.namespace in {})", json!(excluded)),
@@ -100,7 +100,11 @@ mod tests {
                     Scope::Namespace(namespace(name)),
                 )
             });
-            entry("/path", &namespace("operator"), &covered.collect())
+            entry(
+                "/path",
+                (&namespace("operator"), &Usernames::default()),
+                &covered.collect(),
+            )
         };
         let unprotected = [
             ("", "secrets", "vault"),

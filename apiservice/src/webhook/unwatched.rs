@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use attribution::admission::{UNCOVERED_NAMESPACES, Watched};
 use k8s_openapi::api::admissionregistration::v1::{MatchCondition, ValidatingWebhook};
 use model::keep_live::applier_condition;
-use model::{ApplierOwner, Scope, TypeId};
+use model::{ApplierOwner, Scope, TypeId, Usernames};
 
 use super::plan::{SCALABLE_TYPES, conditions, entry, is_among, operations};
 
@@ -32,6 +32,7 @@ pub(super) fn entries(
     path: &str,
     edit_scopes: &BTreeSet<Scope>,
     watched: &BTreeSet<Watched>,
+    named_appliers: &Usernames,
 ) -> Vec<ValidatingWebhook> {
     let watched = BTreeSet::from_iter(watched.iter().map(|one| (&one.type_id, &one.scope)));
     let is_reviewed = |scope: &&Scope| !matches!(scope, Scope::Namespace(name) if UNCOVERED_NAMESPACES.contains(&name.as_str()));
@@ -56,20 +57,23 @@ pub(super) fn entries(
         let name = format!("unwatched-{number}");
         let mut webhook = entry(path, &name, rules.clone(), is_in_scope);
         let match_conditions = webhook.match_conditions.get_or_insert_default();
-        match_conditions.extend(narrowing_conditions());
+        match_conditions.extend(narrowing_conditions(named_appliers));
         webhook
     });
     entries.collect()
 }
 
 /// The API server checks these itself, so no other Secret leaves it.
-fn narrowing_conditions() -> [MatchCondition; 2] {
+fn narrowing_conditions(named_appliers: &Usernames) -> [MatchCondition; 2] {
     // A Scale has no labels, and nothing but a count.
     let is_deployed = format!(
         "request.kind.kind == 'Scale' || {}",
         ApplierOwner::mark_condition()
     );
-    let may_be_edit = format!("!({}) && !{IS_CONTROL_PLANE}", applier_condition());
+    let may_be_edit = format!(
+        "!({}) && !{IS_CONTROL_PLANE}",
+        applier_condition(named_appliers)
+    );
     [("is-deployed", is_deployed), ("may-be-edit", may_be_edit)].map(|(name, expression)| {
         MatchCondition {
             name: name.to_owned(),
@@ -106,7 +110,12 @@ mod tests {
                 scope: scope(name),
             });
             let scopes = edited.iter().copied().map(scope).collect();
-            let planned = serde_json::json!(entries("/path", &scopes, &watches.collect()));
+            let planned = serde_json::json!(entries(
+                "/path",
+                &scopes,
+                &watches.collect(),
+                &Usernames::default()
+            ));
             assert_eq!(
                 planned.to_string().contains("secrets"),
                 is_matched,

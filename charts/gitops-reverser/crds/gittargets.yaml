@@ -367,6 +367,11 @@ spec:
               commit:
                 description: Commit window and commit message settings.
                 properties:
+                  emailDomain:
+                    description: The domain of the email of an author who has none. Defaults to noreply.cluster.local.
+                    maxLength: 128
+                    pattern: ^([a-z0-9-]+\.)+[a-z]{2,}$
+                    type: string
                   message:
                     description: Go templates for commit messages.
                     properties:

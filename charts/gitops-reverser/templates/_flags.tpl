@@ -69,6 +69,12 @@
 {{- with $attribution.authorMapping }}
 - --author-mapping={{ toRawJson . }}
 {{- end }}
+{{- with $attribution.appliers }}
+- --applier-users={{ join "," . }}
+{{- end }}
+{{- with $attribution.controllers }}
+- --controller-users={{ join "," . }}
+{{- end }}
 - --author-attribution={{ $attribution.enabled }}
 - --author-attribution-transport={{ $attribution.transport }}
 - --author-attribution-ttl={{ $attribution.ttl }}

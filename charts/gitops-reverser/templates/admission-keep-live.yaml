@@ -38,6 +38,10 @@ spec:
         + ' || ((request.userInfo.username.startsWith("system:serviceaccount:") || "system:masters" in request.userInfo.groups)'
         + ' && has(request.options.fieldManager)'
         + ' && request.options.fieldManager in ["kustomize-controller","helm-controller","argocd-controller"])'
+        {{- with $.Values.attribution.appliers }}
+        + ' || {{ toRawJson . }}.exists(u, u.endsWith("*")'
+        + ' ? request.userInfo.username.startsWith(u.substring(0, size(u) - 1)) : request.userInfo.username == u)'
+        {{- end }}
     - name: isNotExcluded
       expression: >-
         '!(request.namespace in ["kube-node-lease","kube-system","{{ $.Release.Namespace }}"])'

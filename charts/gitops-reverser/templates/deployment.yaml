@@ -19,6 +19,11 @@ spec:
     metadata:
       labels:
         {{- include "gitops-reverser.labels" . | nindent 8 }}
+        {{- /* AKS Automatic denies two Services with one selector. */}}
+        configbutler.ai/serves-metrics: "true"
+        {{- if .Values.servers.receiver.enabled }}
+        configbutler.ai/serves-receiver: "true"
+        {{- end }}
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}

@@ -15,6 +15,7 @@ roleRef:
 subjects:
   - {{ toJson $subject }}
 ---
+{{- if ne (toString .Values.rbac.kubeSystemBinding) "false" }}
 # Read the front-proxy authentication configuration.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -29,6 +30,54 @@ roleRef:
   name: extension-apiserver-authentication-reader
 subjects:
   - {{ toJson $subject }}
+{{- else }}
+# Read the front-proxy authentication configuration, without an object in kube-system.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-auth-reader
+  labels:
+    {{- include "gitops-reverser.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [configmaps]
+    resourceNames: [extension-apiserver-authentication]
+    verbs: [get, list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $name }}-auth-reader
+  labels:
+    {{- include "gitops-reverser.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ $name }}-auth-reader
+subjects:
+  - {{ toJson $subject }}
+{{- end }}
+---
+# All that an editor needs, to be bound in her namespace if her rights do not come from the built-in role edit.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}-editor
+  labels:
+    {{- include "gitops-reverser.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [views.configbutler.ai]
+    resources: [branchstatuses, gitchanges, gitoverrides, placementpreviews, refusalexplanations]
+    verbs: [get, list, watch]
+  - apiGroups: [views.configbutler.ai]
+    resources: [placementreviews]
+    verbs: [create]
+  - apiGroups: [configbutler.ai]
+    resources: [gittargets]
+    verbs: [get, list, watch]
+  - apiGroups: [configbutler.ai]
+    resources: [commitrequests]
+    verbs: [create, get, list, watch]
 ---
 # Users who can view a namespace can read its views.
 apiVersion: rbac.authorization.k8s.io/v1

@@ -11,6 +11,7 @@ metadata:
 spec:
   selector:
     {{- include "gitops-reverser.selectorLabels" . | nindent 4 }}
+    configbutler.ai/serves-receiver: "true"
   ports:
     - name: receiver
       port: {{ .Values.service.ports.receiver }}

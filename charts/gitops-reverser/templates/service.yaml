@@ -37,6 +37,7 @@ metadata:
 spec:
   selector:
     {{- include "gitops-reverser.selectorLabels" . | nindent 4 }}
+    configbutler.ai/serves-metrics: "true"
   ports:
     - name: metrics
       port: {{ .Values.service.ports.metrics }}

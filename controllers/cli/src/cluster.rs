@@ -36,6 +36,11 @@ impl std::fmt::Display for Rejection {
 
 impl std::error::Error for Rejection {}
 
+/// Returns the HTTP status of an error that is a [`Rejection`].
+pub(crate) fn code_of(error: &anyhow::Error) -> Option<u16> {
+    error.downcast_ref().map(|Rejection(status)| status.code)
+}
+
 /// The flags that kubectl has too.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ClusterFlags {
@@ -208,9 +213,17 @@ impl Cluster {
         &self,
         request: http::Request<Vec<u8>>,
     ) -> anyhow::Result<serde_json::Value> {
-        let answer = self.block_on(async {
-            tokio::time::timeout(REQUEST_TIMEOUT, self.client.request(request)).await
-        });
+        self.request_within(request, REQUEST_TIMEOUT)
+    }
+
+    /// The same, with a time limit. The client repeats a request for an unavailable APIService for about a minute.
+    pub(crate) fn request_within(
+        &self,
+        request: http::Request<Vec<u8>>,
+        limit: Duration,
+    ) -> anyhow::Result<serde_json::Value> {
+        let answer = self
+            .block_on(async { tokio::time::timeout(limit, self.client.request(request)).await });
         match answer.map_err(|_| anyhow!("the API server did not answer in time"))? {
             Err(kube::Error::Api(status)) => Err(Rejection(*status).into()),
             answer => Ok(answer?),
@@ -219,12 +232,23 @@ impl Cluster {
 
     /// Returns the name by which the API server knows the user.
     pub(crate) fn username(&self) -> anyhow::Result<String> {
+        Ok(self.user_info()?["username"]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned())
+    }
+
+    /// Returns all that it knows about her.
+    pub(crate) fn user_info(&self) -> anyhow::Result<serde_json::Value> {
         let review = json!({"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"});
         let request = Request::new("/apis/authentication.k8s.io/v1/selfsubjectreviews")
             .create(&PostParams::default(), review.to_string().into_bytes())?;
-        let answer = self.request(request)?;
-        let name = answer["status"]["userInfo"]["username"].as_str();
-        Ok(name.unwrap_or_default().to_owned())
+        Ok(self.request(request)?["status"]["userInfo"].take())
+    }
+
+    /// Reads a path of the API.
+    pub(crate) fn get(&self, path: &str) -> anyhow::Result<serde_json::Value> {
+        self.request(http::Request::get(path).body(Vec::new())?)
     }
 
     /// Gives a deployment the cluster that it has from here: none if it goes to this one.

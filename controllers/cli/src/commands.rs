@@ -11,8 +11,8 @@ use clap::{FromArgMatches as _, Subcommand};
 
 use crate::arguments::{Analyze, Diff, Plan, Pull};
 use crate::{
-    COMPARISON_FAILED, FAILED, WRONG_INPUT, analyze, complain, completion, exit, init, pause, plan,
-    pull, save, status, undo,
+    COMPARISON_FAILED, FAILED, WRONG_INPUT, analyze, check, complain, completion, exit, init,
+    pause, plan, pull, save, status, undo,
 };
 
 /// The name of the product, and of the operator's binary.
@@ -42,6 +42,8 @@ pub enum ClusterCommand {
     Init(Box<init::Arguments>),
     /// List the applications, with their last commit and what is not written or not covered.
     Status(Box<status::Arguments>),
+    /// Check whether the operator can be installed or, once it is, whether it works.
+    Check(Box<check::Arguments>),
     /// Have the operator commit your pending edits now, and report whether they reached Git.
     Save(Box<save::Arguments>),
     /// Take your last fix of an object back.
@@ -69,6 +71,7 @@ impl ClusterCommand {
             Self::Pull(arguments) => exit(pull::run(arguments), COMPARISON_FAILED),
             Self::Init(arguments) => exit(init::run(arguments), FAILED),
             Self::Status(arguments) => exit(status::run(arguments), FAILED),
+            Self::Check(arguments) => exit(check::run(arguments), FAILED),
             Self::Save(arguments) => exit(save::run(arguments), FAILED),
             Self::Undo(arguments) => exit(undo::undo(arguments), FAILED),
             Self::Repeat(arguments) => exit(undo::repeat(arguments), FAILED),

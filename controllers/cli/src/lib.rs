@@ -3,7 +3,7 @@
 //! `analyze` checks a folder and its subfolders, and `plan` shows what mirroring the given objects would change; neither
 //! needs a cluster. `diff`, `pull` and `init` use the user's kubeconfig (`cluster`) and working copy (`checkout`).
 //! `save`, `pause` and `status` plan nothing: they ask the operator to commit, not to, or what it does. `undo` and
-//! `repeat` edit an object from its record.
+//! `repeat` edit an object from its record. `check` tests the installation.
 //!
 //! Reading order: `commands`, `arguments`, `disk` and `write` (files), `objects` (input objects), `plan_inputs`
 //! (validated options), `plan`, `analyze`, `report` and `explained` (JSON), then `pull` (also `diff`) and `init`.
@@ -12,6 +12,7 @@
 mod analyze;
 pub mod arguments;
 mod charts;
+mod check;
 mod checkout;
 mod cluster;
 pub mod commands;
@@ -25,6 +26,7 @@ mod init;
 mod interrupt;
 mod key_service;
 mod objects;
+mod operator;
 mod own_cluster;
 pub mod panic_hook;
 mod parts;
@@ -108,7 +110,7 @@ impl From<String> for Problem {
 }
 
 /// Returns the JSON schema of each command's report.
-pub fn report_schemas() -> [(&'static str, serde_json::Value); 5] {
+pub fn report_schemas() -> [(&'static str, serde_json::Value); 6] {
     let mut generator = schemars::generate::SchemaSettings::default()
         .for_serialize()
         .with(|settings| settings.inline_subschemas = true)
@@ -130,6 +132,7 @@ pub fn report_schemas() -> [(&'static str, serde_json::Value); 5] {
             "pull",
             generator.root_schema_for::<report::PullReport>().into(),
         ),
+        ("check", generator.root_schema_for::<check::Report>().into()),
         (
             "status",
             generator.root_schema_for::<status::StatusReport>().into(),

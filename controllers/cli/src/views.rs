@@ -6,9 +6,9 @@ use kube::api::{GetParams, ListParams, Request};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::cluster::{Cluster, Rejection};
+use crate::cluster::{Cluster, code_of};
 
-const VERSION: &str = "v1alpha1";
+pub(crate) const VERSION: &str = "v1alpha1";
 
 /// Returns the views of one target, in the order of their names.
 pub(crate) fn list<T: DeserializeOwned>(
@@ -54,8 +54,12 @@ pub(crate) fn everywhere<T: DeserializeOwned>(
     Ok(serde_json::from_value(items.into())?)
 }
 
-/// Explains why the edits of some namespaces cannot be read.
-pub(crate) fn unanswered(cluster: &Cluster, error: &anyhow::Error, place: &str) -> anyhow::Error {
+/// Explains why the edits of a namespace, or of all, cannot be read.
+pub(crate) fn unanswered(
+    cluster: &Cluster,
+    error: &anyhow::Error,
+    namespace: Option<&str>,
+) -> anyhow::Error {
     match code_of(error) {
         // An uninstallation also removes the editor's rights, and the API server checks those first. A stopped operator
         // may have removed its APIService too.
@@ -63,9 +67,15 @@ pub(crate) fn unanswered(cluster: &Cluster, error: &anyhow::Error, place: &str) 
             "no operator is installed at {}, or the operator does not answer, so what became of your edits is not known",
             cluster.server
         ),
-        Some(403) => anyhow::anyhow!(
-            "you may not read the edits of {place}; pass -n with a namespace in which you have the role view or edit"
-        ),
+        Some(403) => match namespace {
+            None => anyhow::anyhow!(
+                "you may not read the edits of all namespaces; pass -n with a namespace in which you have the role view or edit"
+            ),
+            Some(namespace) => anyhow::anyhow!(
+                "you may not read the edits of namespace {namespace}; pass -n with a namespace in which you have the role view or edit. {}",
+                crate::operator::how_to_get_role(namespace, cluster.username().ok().as_deref())
+            ),
+        },
         _ => anyhow::anyhow!(
             "the operator does not answer, so what became of your edits is not known: {error:#}"
         ),
@@ -74,15 +84,8 @@ pub(crate) fn unanswered(cluster: &Cluster, error: &anyhow::Error, place: &str) 
 
 /// Returns false only if the API server says that it has no such API group. Every user may ask that.
 fn are_served(cluster: &Cluster) -> bool {
-    let ask = || {
-        let request = http::Request::get(format!("/apis/{}", model::VIEWS_GROUP));
-        cluster.request(request.body(Vec::new())?)
-    };
-    ask().err().as_ref().and_then(code_of) != Some(404)
-}
-
-fn code_of(error: &anyhow::Error) -> Option<u16> {
-    error.downcast_ref().map(|Rejection(status)| status.code)
+    let answer = cluster.get(&format!("/apis/{}", model::VIEWS_GROUP));
+    answer.err().as_ref().and_then(code_of) != Some(404)
 }
 
 /// Returns a listed preview with its diff.

@@ -25,10 +25,19 @@ pub struct Cluster {
     pub is_own: bool,
     pub types: Box<dyn Fn() -> Vec<ServedType>>,
     pub grant: SourceScope,
+    /// Set if its appliers run in a management cluster.
+    pub hub: Option<Hub>,
     /// The target's Git repository.
     pub repository: Option<RepositoryId>,
     /// How that is reached, if the target may read charts in other Git repositories.
     pub git: Option<repository::Endpoint>,
+}
+
+/// A management cluster as one target may see it.
+pub struct Hub {
+    pub api: Api,
+    /// The namespaces of the appliers that it may read.
+    pub namespaces: policy::NamespaceUnion,
 }
 
 impl Cluster {
@@ -74,8 +83,20 @@ impl Cluster {
     /// Returns the Application that a mark names; `None` if it is gone.
     pub(crate) fn application(&self, owner: &ApplierOwner) -> Result<Option<Value>, Failure> {
         let (mut found, mut denial) = (Vec::new(), None);
-        for applier in block_on(locate::candidates(&self.api, owner)).map_err(failure)? {
-            let read = match block_on(self.api.get(&Reference::of_applier(&applier))) {
+        let api = self.hub.as_ref().map_or(&self.api, |hub| &hub.api);
+        for applier in block_on(locate::candidates(api, owner)).map_err(failure)? {
+            let is_granted = |hub: &Hub| {
+                Namespace::new(&*applier.namespace).is_ok_and(|it| hub.namespaces.allows(&it))
+            };
+            if !self.hub.as_ref().is_none_or(is_granted) {
+                denial.get_or_insert_with(|| permanent(
+                    format!("{owner} is in no namespace of the management cluster that the target may read"),
+                    "grant its namespace in the KubeProvider of that cluster",
+                ));
+                continue;
+            }
+
+            let read = match block_on(api.get(&Reference::of_applier(&applier))) {
                 Err(ApiError::NotFound(_)) => continue,
                 Ok(application)
                     if describe::mark(&applier, &application) != *owner
@@ -86,13 +107,10 @@ impl Cluster {
                 read => unless_transient(read.map_err(failure))?,
             };
             let granted = read.and_then(|application| {
-                self.check_grant(
-                    &owner.to_string(),
-                    &[
-                        &applier.namespace,
-                        &Application::read(&application).spec.destination.namespace,
-                    ],
-                )?;
+                if self.hub.is_none() {
+                    let destination = Application::read(&application).spec.destination.namespace;
+                    self.check_grant(&owner.to_string(), &[&applier.namespace, &destination])?;
+                }
                 Ok(application)
             });
             match granted {

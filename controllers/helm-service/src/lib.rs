@@ -36,8 +36,9 @@ use model::{IssueKind, TargetKey};
 use tokio::runtime::Handle;
 
 pub use applier_api::client::Api;
-pub use cluster::Cluster;
+pub use cluster::{Cluster, Hub};
 pub use helm_runner::clean_up;
+pub use policy::NamespaceUnion;
 pub use sources::{ChartLogin, ChartPrefix};
 
 const CACHE_BYTES: usize = 32 << 20;

@@ -241,6 +241,7 @@ fn release_secrets_outside_the_grant_are_not_requested() {
         is_own: true,
         types: Box::new(Vec::new),
         grant: Default::default(),
+        hub: None,
         repository: None,
         git: None,
     };

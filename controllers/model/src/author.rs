@@ -1,10 +1,8 @@
 //! Change authors and their conversion to Git commit signatures.
 
-use std::cmp::Ordering;
-use std::hash::{Hash, Hasher};
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
+
+use crate::user_info::{AccessDetails, Groups, UserRole};
 
 /// The author of a change. The three cases are explicit, never encoded as an empty name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -35,61 +33,11 @@ pub struct Identity {
     /// Empty in the records of earlier releases.
     #[serde(default, skip_serializing_if = "Groups::is_empty")]
     pub groups: Groups,
-}
-
-/// The groups of a user, for asking what she may do.
-///
-/// All values are equal: an audit event, an admission review and a stored record can list other groups for one user, who
-/// must still get one commit window.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct Groups(Arc<[String]>);
-
-impl Groups {
-    /// Each change in the journal has a copy. A group that is dropped can only cost a permission.
-    const MAX_BYTES: usize = 8 << 10;
-
-    pub fn names(&self) -> &[String] {
-        &self.0
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.names().is_empty()
-    }
-}
-
-impl FromIterator<String> for Groups {
-    fn from_iter<I: IntoIterator<Item = String>>(names: I) -> Self {
-        let mut bytes = 0;
-        let kept = names.into_iter().take_while(|name| {
-            bytes += name.len();
-            bytes <= Self::MAX_BYTES
-        });
-        Self(kept.collect())
-    }
-}
-
-impl PartialEq for Groups {
-    fn eq(&self, _: &Self) -> bool {
-        true
-    }
-}
-
-impl Eq for Groups {}
-
-impl PartialOrd for Groups {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Groups {
-    fn cmp(&self, _: &Self) -> Ordering {
-        Ordering::Equal
-    }
-}
-
-impl Hash for Groups {
-    fn hash<H: Hasher>(&self, _: &mut H) {}
+    #[serde(default, skip_serializing_if = "AccessDetails::is_empty")]
+    pub access_details: AccessDetails,
+    /// Set if the administrator has named the user as a program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub role: Option<UserRole>,
 }
 
 /// A name and an email that are legal in a commit header.
@@ -106,7 +54,8 @@ pub(crate) const MASTERS: &str = "system:masters";
 /// The author name used when attribution finds no author.
 const UNRESOLVED_NAME: &str = "unknown (attribution unresolved)";
 /// The author email used when attribution finds no author.
-const UNRESOLVED_EMAIL: &str = "attribution-unresolved@gitops-reverser.invalid";
+const UNRESOLVED_USER: &str = "attribution-unresolved";
+const UNRESOLVED_DOMAIN: &str = "gitops-reverser.invalid";
 /// The domain of an email that is derived from a username.
 const DERIVED_DOMAIN: &str = "noreply.cluster.local";
 /// The longest name or email, in characters.
@@ -142,12 +91,38 @@ impl Default for Signature {
 impl Author {
     /// Returns the author line of a commit whose committer is `committer`.
     pub fn signature(&self, committer: &Signature) -> Signature {
+        self.signature_in(committer, None)
+    }
+
+    /// The same, with the domain for an author whose email is not known.
+    pub fn signature_in(&self, committer: &Signature, domain: Option<&str>) -> Signature {
         match self {
             Self::Operator => committer.clone(),
-            Self::Unresolved => Signature::cleaned(UNRESOLVED_NAME, UNRESOLVED_EMAIL),
-            Self::Actor(identity) => {
-                Signature::cleaned(&identity.shown_name(), &identity.shown_email())
+            Self::Unresolved => {
+                let email = format!("{UNRESOLVED_USER}@{}", domain.unwrap_or(UNRESOLVED_DOMAIN));
+                Signature::cleaned(UNRESOLVED_NAME, &email)
             }
+            Self::Actor(identity) => {
+                Signature::cleaned(&identity.shown_name(), &identity.shown_email(domain))
+            }
+        }
+    }
+
+    /// Returns the author for a record that no access review needs.
+    #[must_use]
+    pub fn without_access_details(&self) -> Self {
+        let mut author = self.clone();
+        if let Self::Actor(identity) = &mut author {
+            identity.access_details = AccessDetails::default();
+        }
+        author
+    }
+
+    /// Returns what the administrator has said it is.
+    pub fn role(&self) -> Option<UserRole> {
+        match self {
+            Self::Actor(identity) => identity.role,
+            Self::Operator | Self::Unresolved => None,
         }
     }
 
@@ -178,9 +153,9 @@ impl Author {
         format!("{message}{gap}{}\n", trailers.join("\n"))
     }
 
-    /// Returns whether the author is known, and is no service account or system user.
+    /// Returns whether the author is known, and is no service account, system user or named program.
     pub fn is_person(&self) -> bool {
-        matches!(self, Self::Actor(identity) if !identity.username.starts_with("system:"))
+        matches!(self, Self::Actor(identity) if identity.role.is_none() && !identity.username.starts_with("system:"))
     }
 
     /// Returns whether the author has an administrator's certificate, with which an applier may run too.
@@ -221,6 +196,8 @@ impl Identity {
             impersonated_by: None,
             is_mapped: false,
             groups: Groups::default(),
+            access_details: AccessDetails::default(),
+            role: None,
         }
     }
 
@@ -249,7 +226,7 @@ impl Identity {
         }
     }
 
-    fn shown_email(&self) -> String {
+    fn shown_email(&self, domain: Option<&str>) -> String {
         if let Some(email) = self
             .email
             .as_deref()
@@ -261,6 +238,15 @@ impl Identity {
         if is_address(&self.username) {
             return self.username.clone();
         }
+        // A rule may have found a login where the username is an identifier.
+        let login = self.display_name.as_deref().filter(|_| self.is_mapped);
+        let of_login = login
+            .zip(domain)
+            .map(|(login, domain)| format!("{login}@{domain}"));
+        if let Some(email) = of_login.filter(|it| is_address(it)) {
+            return email;
+        }
+
         let local: String = self
             .username
             .to_lowercase()
@@ -272,7 +258,7 @@ impl Identity {
         } else {
             local
         };
-        format!("{local}@{DERIVED_DOMAIN}")
+        format!("{local}@{}", domain.unwrap_or(DERIVED_DOMAIN))
     }
 }
 
@@ -322,7 +308,7 @@ mod tests {
             email: email.map(str::to_owned),
             impersonated_by: None,
             is_mapped: false,
-            groups: Groups::default(),
+            ..Identity::named("")
         })
         .signature(&Signature::default())
     }
@@ -461,7 +447,7 @@ mod tests {
         );
         assert_eq!(
             Author::Unresolved.signature(&committer).email,
-            UNRESOLVED_EMAIL
+            "attribution-unresolved@gitops-reverser.invalid"
         );
     }
 }

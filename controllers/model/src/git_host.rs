@@ -39,3 +39,12 @@ pub fn web_host(host: &str) -> &str {
         _ => host,
     }
 }
+
+/// Returns the name that goes with a token for Git. An Atlassian API token goes with an email for Bitbucket's API, and
+/// with a fixed name for Git.
+pub fn username_for_git<'a>(host: &str, username: &'a str) -> &'a str {
+    match host == "bitbucket.org" && username.contains('@') {
+        true => "x-bitbucket-api-token-auth",
+        false => username,
+    }
+}

@@ -39,13 +39,14 @@ pub mod secret;
 pub mod segment;
 pub mod selector;
 pub mod time;
+mod user_info;
 pub mod version;
 pub mod wildcard;
 
 pub use applier::{Applier, ApplierKind, ApplierRole, ClaimKey, Leftover, Sharing, Writer};
 pub use applier_build::{ApplierBuild, Naming};
 pub use applier_owner::{ApplierOwner, resource_set_of};
-pub use author::{Author, Groups, Identity, Signature, trailers_start};
+pub use author::{Author, Identity, Signature, trailers_start};
 pub use capture::Capture;
 pub use delivery::{Adoption, Change, Delivery, Gap, ObjectState, Operation, Recovered, Snapshot};
 pub use edit::{Delay, Edit, Timing};
@@ -74,6 +75,7 @@ pub use resource::{Collection, ResourceId, Scope, Sensitivity, ServedType, TypeI
 pub use secret::Secret;
 pub use selector::Selector;
 pub use time::{Millis, Now};
+pub use user_info::{AccessDetails, Groups, UserRole, Usernames};
 
 /// The API group of the views, which is never mirrored.
 pub const VIEWS_GROUP: &str = "views.configbutler.ai";

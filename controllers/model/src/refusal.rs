@@ -125,6 +125,8 @@ vocabulary!(
         RecordTruncated = "RecordTruncated",
         /// Under `capture: Edits`, the writer of a change is not known to be an editor.
         UnknownEditor = "UnknownEditor",
+        /// Such a writer has only added what Git does not set. That is information, and no difference.
+        AddedByProgram = "AddedByProgram",
         /// A person made a change that the field managers give to the applier.
         WrittenAsApplier = "WrittenAsApplier",
         /// Git has a field that the object lacks, and no event shows who removed it.
@@ -376,6 +378,11 @@ impl RefusalCode {
                 | Self::Paused
                 | Self::DocumentChanged
         )
+    }
+
+    /// Returns whether a report with this reason is only listed, and leaves the target in sync.
+    pub fn is_information(self) -> bool {
+        self == Self::AddedByProgram
     }
 
     /// Returns whether a change is not written because of a commit that may be newer.

@@ -198,7 +198,7 @@ impl Settings {
         Ok(Self {
             source: source(&flags.source),
             attribution: attribution::settings(flags, environment),
-            author_mapping: flags.attribution.author_mapping.clone(),
+            author_mapping: flags.attribution.mapping(),
             admission_webhook: Some(flags.attribution.author_admission_webhook.clone())
                 .filter(|name| !name.is_empty()),
             attribution_limits: attribution::limits(flags),

@@ -3,21 +3,17 @@
 //! The API server drops every field that a CRD does not declare. A CRD is therefore replaced only by one that has all
 //! of its versions and fields, and never if it belongs to another operator.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition as Crd, JSONSchemaProps, JSONSchemaPropsOrArray,
-};
+use crds::installed::{fields, foreign_mark};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition as Crd;
 use kube::api::{Patch, PatchParams};
 use kube::runtime::wait::{Condition, conditions};
 use kube::{Api, ResourceExt};
 
 const FIELD_MANAGER: &str = "gitops-reverser";
-/// The annotation that the generator of the Go operator gives each CRD.
-const GO_GENERATOR: &str = "controller-gen.kubebuilder.io/version";
 const POLL: Duration = Duration::from_millis(200);
 /// The limit for the whole command, well within Helm's five minutes for a hook.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -98,48 +94,9 @@ fn decide(installed: Option<&Crd>, ours: &Crd) -> Result<Step> {
     }
 }
 
-/// Returns what shows that a CRD is not ours. The chart's `validateCrds` has the same rule.
-///
-/// A missing label proves nothing, because our first releases had none. Nor does our label: it stays when the Go
-/// operator's CRD is applied over ours.
-fn foreign_mark(crd: &Crd) -> Option<String> {
-    if crd.annotations().contains_key(GO_GENERATOR) {
-        return Some(format!("annotation {GO_GENERATOR}"));
-    }
-    let implementation = crd.labels().get(crds::IMPLEMENTATION_LABEL)?;
-    (implementation != crds::IMPLEMENTATION)
-        .then(|| format!("label {}={implementation}", crds::IMPLEMENTATION_LABEL))
-}
-
-/// Returns the paths of all fields, each beginning with its version.
-fn fields(crd: &Crd) -> BTreeSet<String> {
-    fn collect(schema: &JSONSchemaProps, path: String, found: &mut BTreeSet<String>) {
-        for (name, field) in schema.properties.iter().flatten() {
-            collect(field, format!("{path}.{name}"), found);
-        }
-        if let Some(JSONSchemaPropsOrArray::Schema(item)) = &schema.items {
-            collect(item, format!("{path}[]"), found);
-        }
-        found.insert(path);
-    }
-    let mut found = BTreeSet::new();
-    for version in &crd.spec.versions {
-        let validation = version.schema.as_ref();
-        if let Some(schema) = validation.and_then(|it| it.open_api_v3_schema.as_ref()) {
-            // The API server keeps these, whether a CRD declares them or not.
-            let mut schema = schema.clone();
-            if let Some(properties) = &mut schema.properties {
-                properties
-                    .retain(|name, _| !["apiVersion", "kind", "metadata"].contains(&name.as_str()));
-            }
-            collect(&schema, version.name.clone(), &mut found);
-        }
-    }
-    found
-}
-
 #[cfg(test)]
 mod tests {
+    use crds::installed::GO_GENERATOR;
     use serde_json::{Value, json};
 
     use super::*;

@@ -149,6 +149,7 @@ fn texts(reason: &str) -> (&'static str, &'static str) {
         "Leftover" => ("Git no longer has it, and it is still live", "remove it from the cluster, or restore it in Git"),
         "GitMayBeAhead" | "MissingField" | "ParentNotMerged" => ("Git has another value, which may be newer", "compare them with kubectl reverser diff, and commit the right one"),
         "UnknownEditor" => ("it was made by a program that is not known as an editor", ASK),
+        "AddedByProgram" => ("a program that is not known as an editor has added it", "nothing, unless it is your change; then make it in Git"),
         "WrittenAsApplier" => ("it cannot be told from a write of Flux, Argo CD or Helm", IN_GIT),
         "NotApplied" => ("it is in Git, and applying that did not bring it back", "ask an administrator whether the applier overrides it"),
         "BuildFailed" | "UnreadableFile" | "AppliersUnknown" => ("the application's files cannot be built or read at the moment", "repair them in Git"),

@@ -127,9 +127,21 @@ impl Unwritten {
 }
 
 impl UnwrittenView {
-    /// Returns the number of all entries.
+    /// Returns the number of the entries that are more than information.
     pub fn total(&self) -> usize {
-        self.counts.values().sum()
+        self.differences().map(|(_, count)| count).sum()
+    }
+
+    /// Returns those entries' reasons, each with a count. A reason may occur several times.
+    pub fn differences(&self) -> impl Iterator<Item = (RefusalCode, usize)> {
+        let counts = self.counts.iter().map(|((_, code), count)| (*code, *count));
+        counts.filter(|(code, _)| !code.is_information())
+    }
+
+    /// Returns the first of those entries.
+    pub fn first(&self) -> Option<&Refusal> {
+        let mut refusals = self.entries.iter().map(|it| &it.refusal);
+        refusals.find(|it| !it.code.is_information())
     }
 
     /// Returns the first entry of a kind whose reason matches, and the number of all such entries.

@@ -43,6 +43,7 @@ pub(crate) struct Cluster {
 #[derive(Clone, Default)]
 pub(crate) struct ChartAccess {
     pub(crate) grant: source::SourceScope,
+    pub(crate) hub_namespaces: Option<helm_service::NamespaceUnion>,
     pub(crate) login: Option<crate::ChartLogin>,
     pub(crate) repository: Option<model::RepositoryId>,
     pub(crate) git: Option<repository::Endpoint>,
@@ -146,6 +147,10 @@ impl Catalogs for CatalogsByTarget {
                     .unwrap_or_default()
             }),
             grant: access.grant,
+            hub: access.hub_namespaces.map(|namespaces| helm_service::Hub {
+                api: helm_service::Api(known.and_then(|it| it.appliers.as_ref()?.0.client())),
+                namespaces,
+            }),
             repository: access.repository,
             git: access.git,
         };

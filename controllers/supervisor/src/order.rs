@@ -90,6 +90,8 @@ pub struct MirrorOrder {
     pub appliers: Option<source::ApplierLookup>,
     /// What its source's grants let it mirror.
     pub grant: source::SourceScope,
+    /// What the management cluster of its appliers grants it, if it has one.
+    pub hub_namespaces: Option<helm_service::NamespaceUnion>,
     /// Its login for a chart repository.
     pub chart_login: Option<crate::ChartLogin>,
     /// The rules that select the mirrored objects.

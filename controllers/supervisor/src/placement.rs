@@ -153,6 +153,7 @@ mod tests {
         let name = |name: &str| ObjectName::new(name).unwrap();
         MirrorOrder {
             chart_login: None,
+            hub_namespaces: None,
             grant: source::SourceScope::default(),
             branch: GitBranchKey::new(namespace.clone(), name(branch)),
             source: KubeProviderKey::new(namespace.clone(), name("local")),
@@ -174,6 +175,7 @@ mod tests {
                 cluster: String::new(),
                 wording: writer::commit_message::MessageTemplates::default(),
                 encryption: None,
+                email_domain: None,
                 suspended: false,
             },
             encryption: None,

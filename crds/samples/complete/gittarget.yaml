@@ -13,6 +13,7 @@ spec:
     namespace: orchard
   path: clusters/vineyard
   commit:
+    emailDomain: example.com
     window:
       idleTimeout: 1.5s
       maxDuration: 2m30s

@@ -213,6 +213,7 @@ GitTarget:
   - {path: "spec.commit.message.liveTemplate", type: "string", list: commit messages}
   - {path: "spec.commit.message.reconcileTemplate", type: "string", list: commit messages}
   - {path: "spec.commit.message.requestTemplate", type: "string", list: commit messages}
+  - {path: "spec.commit.emailDomain", type: "string", list: field table}
   - {path: "spec.commit.window", type: "Object", list: field table}
   - {path: "spec.commit.window.idleTimeout", type: "string", list: field table}
   - {path: "spec.commit.window.maxDuration", type: "string", default: "1m", list: field table}

@@ -41,6 +41,7 @@ objects:
     path: apps
     capture: Edits
     appliers: {roots: [a/a], kubeProviderRef: {name: hub}, cluster: [a], watch: {namespaces: [a]}, sharedWith: [a], separateBranches: [a], promotedBranches: [b], generatedFiles: [{path: a, source: b}]}
+    commit: {emailDomain: example.com}
     clusterName: a
   GitTargetWithCleanup:
     gitBranchRef: {name: branch}
@@ -2130,6 +2131,20 @@ cases:
     refused: {text: a, times: 256}
     says:
       - "PLACE: Too long: may not be more than 255 bytes"
+  - at:
+      - GitTarget spec.commit.emailDomain
+    object: GitTargetWithAppliers
+    accepted: example.com
+    refused: a@example.com
+    says:
+      - "PLACE: Invalid value: \"a@example.com\": PLACE in body should match '^([a-z0-9-]+\\.)+[a-z]{2,}$'"
+  - at:
+      - GitTarget spec.commit.emailDomain
+    object: GitTargetWithAppliers
+    accepted: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.com
+    refused: aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa.com
+    says:
+      - "PLACE: Too long: may not be more than 128 bytes"
   - at:
       - GitTarget spec.appliers.generatedFiles
     object: GitTargetWithAppliers

@@ -218,7 +218,10 @@ pub(super) fn try_git(
     let mut command = git();
     command
         .args(["-c", HELPER, "-c", "http.followRedirects=false"])
-        .env("LOGIN_USER", Login::username())
+        .env(
+            "LOGIN_USER",
+            model::git_host::username_for_git(url.host(), &Login::username()),
+        )
         .env("LOGIN_TOKEN", token.expose());
     if let Some(ca) = ca {
         let file = directory.path().join("ca.crt");

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use model::{Namespace, RepoPath};
+use model::{Identity, Namespace, RepoPath, Signature};
 
 use super::configuration::{Reference, slug};
 use crate::cluster::ClusterFlags;
@@ -128,6 +128,16 @@ pub struct Arguments {
     #[arg(long, value_name = "NAME", value_parser = secret_name)]
     #[arg(help_heading = "Git")]
     pub(super) secret: Option<String>,
+    /// The committer, if the Git host accepts only known addresses. The cluster's name is added to the name.
+    #[arg(long, value_name = "'NAME <EMAIL>'", value_parser = committer)]
+    #[arg(help_heading = "Git")]
+    pub(super) committer: Option<Signature>,
+
+    /// The domain of the email of an author whose login gives none.
+    #[arg(long, value_name = "DOMAIN", value_parser = email_domain)]
+    #[arg(help_heading = "Git")]
+    pub(super) email_domain: Option<String>,
+
     /// Replace the stored token with the one from GIT_TOKEN or a prompt.
     #[arg(long, requires = "apply", conflicts_with = "secret")]
     #[arg(help_heading = "Git")]
@@ -239,6 +249,27 @@ fn generated_file(text: &str) -> Result<(RepoPath, Option<RepoPath>), String> {
     match text.split_once('=') {
         Some((file, source)) => Ok((path(file)?, Some(path(source)?))),
         None => Ok((path(text)?, None)),
+    }
+}
+
+fn committer(text: &str) -> Result<Signature, String> {
+    let parts = text
+        .trim()
+        .strip_suffix('>')
+        .and_then(|it| it.split_once('<'));
+    match parts {
+        Some((name, email)) if !name.trim().is_empty() && Identity::is_usable_email(email) => {
+            Ok(Signature::cleaned(name, email))
+        }
+        _ => Err("write a name and an address, as in 'Reverser <reverser@example.com>'".to_owned()),
+    }
+}
+
+fn email_domain(text: &str) -> Result<String, String> {
+    let has_labels = text.split('.').all(|label| !label.is_empty());
+    match has_labels && Identity::is_usable_email(&format!("name@{text}")) {
+        true => Ok(text.to_lowercase()),
+        false => Err("write a domain, as in example.com".to_owned()),
     }
 }
 

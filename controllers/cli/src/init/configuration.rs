@@ -26,6 +26,8 @@ pub(super) struct Hub {
     pub(super) provider: Reference,
     /// The namespaces of the appliers.
     pub(super) namespaces: std::collections::BTreeSet<String>,
+    /// Whether one of them is an Application. Only those have their charts rendered and their edits kept live.
+    pub(super) has_argocd: bool,
 }
 
 /// The configuration for mirroring into one folder.
@@ -41,6 +43,7 @@ pub(super) struct Configuration {
     pub(super) pull_requests: Option<Value>,
     /// Tells this cluster's commits and pull requests from those of others.
     pub(super) cluster_name: Option<String>,
+    pub(super) committer: Option<model::Signature>,
     /// The Secret with the credential, if it has another name than `init` gives.
     pub(super) secret: Option<String>,
     /// The GitBranch of an existing target, and the branch of its pull requests.
@@ -144,7 +147,14 @@ impl Configuration {
             "secretRef": {"name": self.git_secret()},
             "allowedGitBranches": [{"consumerNamespaces": {"from": "Same"}, "branchPatterns": [written]}],
         });
-        if let (Some(cluster), None) = (&self.cluster_name, &self.existing_branch) {
+        if let Some(model::Signature { name, email }) = &self.committer {
+            // The operator knows its own commits by their committer.
+            let name = self
+                .cluster_name
+                .as_ref()
+                .map_or(name.clone(), |cluster| format!("{name} ({cluster})"));
+            provider["commit"] = json!({"committer": {"name": name, "email": email}});
+        } else if let (Some(cluster), None) = (&self.cluster_name, &self.existing_branch) {
             provider["commit"] =
                 json!({"committer": {"email": format!("noreply+{cluster}@configbutler.ai")}});
         }
@@ -179,7 +189,7 @@ pub(super) fn repository_name(url: &RepositoryUrl) -> String {
 }
 
 /// Converts text to a DNS label. Of a long text it keeps the end, where paths differ.
-pub(super) fn slug(text: &str) -> String {
+pub(crate) fn slug(text: &str) -> String {
     let words = text.split(|c: char| !c.is_ascii_alphanumeric());
     let whole = words
         .filter(|word| !word.is_empty())
@@ -207,6 +217,7 @@ pub(super) mod tests {
             branch: "main".to_owned(),
             pull_requests: Some(json!({})),
             cluster_name: None,
+            committer: None,
             secret: None,
             existing_branch: None,
             side_branch: None,

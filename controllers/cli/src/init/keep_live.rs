@@ -35,15 +35,13 @@ pub(super) fn choose(
         return Err("--keep-live needs a folder that a Kustomization or an Application deploys, and the right to list them".to_owned().into());
     }
 
-    // A management cluster does not send us its admission reviews.
-    let timeout = if configuration.hub.is_some() {
-        "0s"
-    } else {
-        TIMEOUT
-    };
+    let can_protect = configuration.hub.as_ref().is_none_or(|hub| hub.has_argocd);
+    let timeout = if can_protect { TIMEOUT } else { "0s" };
     spec["keepLive"] = json!({"timeout": timeout});
     script.note("After a commit, Flux or Argo CD is asked to fetch it.");
-    if configuration.hub.is_none() {
+    if !can_protect {
+        script.comment("Flux in a management cluster can revert an edit until then.");
+    } else {
         script.comment(&format!(
             "Until then a mutating webhook keeps the edited field in its writes, so an unreviewed value can outlast Git by {timeout}."
         ));

@@ -11,6 +11,7 @@ mod applications;
 mod appliers;
 mod apply;
 mod arguments;
+mod author;
 mod cleanup;
 mod cluster_name;
 mod collisions;
@@ -22,6 +23,7 @@ mod export;
 mod folder;
 mod grants;
 mod history;
+mod hub;
 mod installation;
 mod keep_live;
 mod objects;
@@ -51,7 +53,8 @@ use serde_json::Value;
 use sops::Recipient;
 
 pub(crate) use self::arguments::Arguments;
-use self::configuration::{Configuration, Reference, repository_name, slug};
+pub(crate) use self::configuration::slug;
+use self::configuration::{Configuration, Reference, repository_name};
 pub(crate) use self::credential::LABEL as CREDENTIAL_LABEL;
 use self::dry_run::DryRun;
 pub(crate) use self::folder::default_types;
@@ -59,6 +62,7 @@ use self::installation::Installation;
 use self::safeguards::Missing;
 use self::scene::{Derived, Scene};
 use self::script::Script;
+pub(crate) use self::script::quote;
 use self::setup::Setup;
 use crate::checkout::Checkout;
 use crate::cluster::{Cluster, ClusterFlags};
@@ -110,7 +114,16 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Problem> {
     cleanup::choose(arguments, stored, spec, &mut script)?;
     side_effects::choose(arguments, stored.is_none(), spec, &mut script)?;
     keep_live::choose(arguments, stored, &mut configuration, &mut script)?;
+    hub::note_role(&configuration, &mut script);
+    author::note(&cluster, &configuration, stored, &mut script);
     let setup = cluster.block_on(Setup::read(&cluster.client, &configuration, &mut script))?;
+    if let Some(owner) = setup
+        .owner
+        .as_ref()
+        .filter(|_| arguments.committer.is_some())
+    {
+        return Err(format!("nothing was changed: --committer has no effect, because GitBranch {owner} writes this branch; set spec.commit.committer of its GitProvider").into());
+    }
 
     if arguments.apply {
         complain(&(script.text() + "\n"));
@@ -233,6 +246,10 @@ fn derive(
         target.spec["clusterName"] = name.as_str().into();
     }
 
+    if let Some(domain) = &arguments.email_domain {
+        target.spec["commit"]["emailDomain"] = domain.as_str().into();
+    }
+
     let configuration = Configuration {
         name,
         prefix: repository_name(&url),
@@ -240,6 +257,7 @@ fn derive(
         branch,
         pull_requests,
         cluster_name,
+        committer: arguments.committer.clone(),
         secret: arguments.secret.clone(),
         existing_branch: None,
         side_branch: None,

@@ -36,7 +36,7 @@ impl<'a> Releases<'a> {
         cluster: &'a Cluster,
         deployments: &crate::deployments::Deployments,
     ) -> Result<Self, Problem> {
-        let api = applier_api::client::Api(Some(cluster.client.clone()));
+        let api = applier_api::client::Api(Some(cluster.applier_client.clone()));
         let applications = cluster
             .block_on(applications(&api))
             .map_err(anyhow::Error::msg)?;

@@ -117,8 +117,10 @@ impl Scene<'_> {
         let is_default = arguments.path.is_none() || survey.is_deployed_repository();
         let has_applications = options.namespace.is_none()
             && (is_asked_for || is_default || survey.has_several_builds());
-        // The operator reads the releases in the source cluster.
-        let edits_values = !(arguments.no_helm || (has_applications && cluster.names.has_hub));
+        // The operator cannot reach the charts that Flux has downloaded in a management cluster.
+        let has_remote_flux =
+            has_applications && self.hub(&survey).is_some_and(|hub| !hub.has_argocd);
+        let edits_values = !(arguments.no_helm || has_remote_flux);
         let releases = edits_values
             .then(|| Releases::read(cluster, &deployments))
             .transpose()?;
@@ -437,6 +439,9 @@ impl Scene<'_> {
                 .flat_map(|deployment| &deployment.source)
                 .any(survey.is_own_source)
         });
+        let has_argocd = own
+            .clone()
+            .any(|shape| shape.applier.kind == model::ApplierKind::ArgoCd);
         let mut namespaces = BTreeSet::from_iter(own.map(|shape| shape.applier.namespace.clone()));
         // A grant takes no pattern, and the appliers that one matches have been added.
         let of_roots = self
@@ -458,6 +463,7 @@ impl Scene<'_> {
                 .clone()
                 .unwrap_or_else(default),
             namespaces,
+            has_argocd,
         })
     }
 }

@@ -54,7 +54,7 @@ impl Script {
     }
 }
 
-pub(super) fn quote(word: &str) -> Cow<'_, str> {
+pub(crate) fn quote(word: &str) -> Cow<'_, str> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@".contains(c);
     // zsh expands a leading `=`.
     if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {

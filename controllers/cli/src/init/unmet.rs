@@ -112,6 +112,7 @@ fn of_settings(arguments: &Arguments, spec: &Value) -> Vec<Check> {
     vec![
         ("--trial", arguments.trial, spec["suspend"] == true, EDIT_TARGET),
         of_text("--cluster-name", arguments.cluster_name.as_deref(), &spec["clusterName"], EDIT_TARGET),
+        of_text("--email-domain", arguments.email_domain.as_deref(), &spec["commit"]["emailDomain"], EDIT_TARGET),
         ("--prune", arguments.prune, prune_mode == prune::ON_EVENT, EDIT_TARGET),
         ("--prune-created", arguments.prune_created, prune_mode == prune::CREATED, EDIT_TARGET),
         ("--keep-live", arguments.keep_live, keeps_live, EDIT_TARGET),
@@ -143,6 +144,7 @@ fn of_repository(arguments: &Arguments, configuration: &Configuration, installat
         ("--ssh", arguments.ssh, has_ssh, remedy(REPLACE)),
         ("--branch", arguments.branch.is_some(), has_branch, remedy(REPLACE)),
         of_text("--secret", arguments.secret.as_deref(), &provider["secretRef"]["name"], remedy(EDIT_PROVIDER)),
+        of_text("--committer", arguments.committer.as_ref().map(|it| &*it.email), &provider["commit"]["committer"]["email"], remedy(EDIT_PROVIDER)),
         ("--replace-token", arguments.replace_token, uses_token, remedy(NO_TOKEN)),
         ("--ca-file", arguments.ca_file.is_some(), uses_token, remedy(NO_TOKEN)),
         ("--pull-request", arguments.pull_request, installation.has_pull_requests(), remedy(EDIT_PROVIDER)),
@@ -251,6 +253,8 @@ mod tests {
         ("--side-effects=SameNamespace --helm", Changes("+ spec.helm.sideEffects: \"SameNamespace\"")),
         ("--url=https://git.example.com/acme/Shop.git", Refused),
         ("--branch=other", Refused),
+        ("--committer=Bot<bot@example.com>", Changes("+ spec.commit")),
+        ("--email-domain=example.com", Changes("+ spec.commit")),
         ("--secret=login", Changes("+ spec.secretRef.name: \"login\"")),
         // The target has a deploy key.
         ("--replace-token", Refused),
@@ -317,6 +321,10 @@ mod tests {
         }
         if arguments.keep_live {
             configuration.target.spec["keepLive"] = json!({"timeout": "2m"});
+        }
+        configuration.committer.clone_from(&arguments.committer);
+        if let Some(domain) = &arguments.email_domain {
+            configuration.target.spec["commit"] = json!({"emailDomain": domain});
         }
         configuration
     }

@@ -12,7 +12,7 @@ use super::{Arguments, rules};
 
 /// The settings of a target that can change without a snapshot committing old differences. For any other, `init`
 /// suspends the target and shows its preview first.
-const SETTINGS_WITHOUT_WRITE: [&str; 4] = ["keepLive", "prune", "clusterName", "suspend"];
+const SETTINGS_WITHOUT_WRITE: [&str; 5] = ["commit", "keepLive", "prune", "clusterName", "suspend"];
 
 /// One object's spec, before and after.
 pub(super) struct Change {
@@ -47,7 +47,10 @@ pub(super) fn changes(
         if arguments.secret.is_some() {
             spec["secretRef"] = provider["secretRef"].clone();
         }
-        if arguments.pull_request {
+        if arguments.committer.is_some() {
+                spec["commit"]["committer"] = provider["commit"]["committer"].clone();
+            }
+            if arguments.pull_request {
             merge(&mut spec["pullRequests"], &provider["pullRequests"]);
         }
         if starts_pull_requests {
@@ -171,6 +174,7 @@ fn edit_target(arguments: &Arguments, wanted: &Value, spec: &mut Value) {
         (arguments.prune_created, "/prune/mode"),
         (arguments.shared, "/kustomize/sharedFiles"),
         (arguments.cluster_name.is_some(), "/clusterName"),
+        (arguments.email_domain.is_some(), "/commit/emailDomain"),
         (arguments.no_helm, "/helm"),
         (arguments.cluster_scoped, "/appliers/watch/clusterScoped"),
         (arguments.appliers, "/appliers/watch/appliers"),

@@ -17,10 +17,11 @@ use crate::result::{WINDOW_SECONDS, Whereabouts as _, received, sequence};
 /// How long before a save a change counts as recent, in seconds.
 const RECENT: i64 = 300;
 /// An edit with such a reason is never pending, so no earlier save has had to report it. `Paused` is on purpose.
-const REFUSED_ON_ARRIVAL: [RefusalCode; 4] = [
+const REFUSED_ON_ARRIVAL: [RefusalCode; 5] = [
     RefusalCode::NotWatched,
     RefusalCode::AppliedElsewhere,
     RefusalCode::UnknownEditor,
+    RefusalCode::AddedByProgram,
     RefusalCode::WrittenAsApplier,
 ];
 

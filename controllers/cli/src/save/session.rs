@@ -219,17 +219,24 @@ impl Session {
             .into();
         };
         let message = format!("cannot {action}: {}", status.message.trim());
+        let lacks_role = format!(
+            "check --namespace; the role edit allows this if the operator is installed with rbac.userRoles=true. {}",
+            crate::operator::how_to_get_role(&self.namespace, user_in(&status.message))
+        );
         let remedy = match status.code {
             401 => "log in again",
-            403 => {
-                "check --namespace; the role edit allows this if the operator is installed with rbac.userRoles=true"
-            }
+            403 => &lacks_role,
             404 => "check --namespace and --context, and that the operator's CRDs are installed",
             422 => return message.into(),
             _ => "try again",
         };
         anyhow!("{message}; {remedy}").into()
     }
+}
+
+/// Returns the user whom the API server names when it forbids a request.
+fn user_in(message: &str) -> Option<&str> {
+    Some(message.split_once("User \"")?.1.split_once("\" cannot")?.0)
 }
 
 fn is_permanent(error: &kube::Error) -> bool {

@@ -112,6 +112,12 @@ impl Edit {
         Some(edit)
     }
 
+    fn into_information(mut self) -> Self {
+        self.differs = false;
+        self.rows.iter_mut().for_each(|row| row.differs = false);
+        self
+    }
+
     fn of_change(change: &GitChange) -> Option<Self> {
         let (spec, status) = (&change.spec, &change.status);
         let rows = Row::all_of(change);
@@ -202,7 +208,18 @@ pub(super) fn join(
     edits.iter_mut().for_each(|edit| edit.note_if_overdue(now));
 
     for refusal in refusals {
-        if !edits
+        if super::report::is_information(&refusal.status.refusal.reason) {
+            let mut same = edits
+                .iter()
+                .filter(|it| Some(&it.subject) == refusal.spec.subject.object.as_ref());
+            let is_listed =
+                same.any(|it| it.reason.as_ref() == Some(&refusal.status.refusal.reason));
+            edits.extend(
+                Edit::of_refusal(refusal)
+                    .filter(|_| !is_listed)
+                    .map(Edit::into_information),
+            );
+        } else if !edits
             .iter_mut()
             .rev()
             .any(|edit| edit.note_refusal(refusal))

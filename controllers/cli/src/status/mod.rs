@@ -244,7 +244,7 @@ fn of_all_namespaces(cluster: &Cluster) -> Result<Found, Problem> {
         let refusals = views::everywhere(cluster, "refusalexplanations")?;
         anyhow::Ok(edits::join(&changes, &refusals, jiff::Timestamp::now()))
     };
-    let mut edits = read().map_err(|error| views::unanswered(cluster, &error, "all namespaces"))?;
+    let mut edits = read().map_err(|error| views::unanswered(cluster, &error, None))?;
     mark_own_losses(cluster, &mut edits);
     Ok(match edits.is_empty() {
         true => Found::NoEdits("No recent edits in any namespace.".to_owned()),
@@ -271,8 +271,8 @@ fn of_namespace(
             overrides,
         ))
     };
-    let (mut edits, mut overrides) = read()
-        .map_err(|error| views::unanswered(cluster, &error, &format!("namespace {namespace}")))?;
+    let (mut edits, mut overrides) =
+        read().map_err(|error| views::unanswered(cluster, &error, Some(namespace.as_str())))?;
 
     edits.retain(|edit| {
         object.is_none_or(|object| {

@@ -77,6 +77,9 @@ pub(super) struct Target {
     pub(super) stale_overrides: Vec<StaleOverride>,
     /// The edits of the last day that were reverted before they reached Git, and the periods in which some may have been.
     pub(super) lost_edits: Vec<UnwrittenChange>,
+    /// What programs have added to its objects, and Git does not set. That is no difference.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) additions: Vec<Unwritten>,
     /// What is not written and belongs to none of its applications.
     pub(super) unwritten: Vec<Unwritten>,
 }
@@ -215,6 +218,7 @@ impl StatusReport {
         for View { spec, status, .. } in views.refusals.iter().filter(is_difference) {
             let unwritten = Unwritten::of(spec.subject.object.as_ref(), &status.refusal);
             match row_of(&rows, spec.subject.object.as_ref()) {
+                _ if is_information(&unwritten.reason) => summary.additions.push(unwritten),
                 Some(position) => rows[position].unwritten.push(unwritten),
                 None => summary.unwritten.push(unwritten),
             }
@@ -303,6 +307,11 @@ impl StatusReport {
             && !self.edits.iter().any(Edit::needs_attention)
             && !(self.targets.is_empty() && self.overrides.iter().any(Override::is_failure))
     }
+}
+
+pub(super) fn is_information(reason: &str) -> bool {
+    let mut codes = model::RefusalCode::ALL.iter();
+    codes.any(|it| it.is_information() && it.as_str() == reason)
 }
 
 fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
@@ -419,6 +428,7 @@ impl Target {
                 .iter()
                 .flat_map(|status| status.lost_edits.clone())
                 .collect(),
+            additions: Vec::new(),
             unwritten: Vec::new(),
         }
     }

@@ -38,6 +38,7 @@ impl Layout {
             );
             paragraphs.push(self.wrapped(attention(report)));
             paragraphs.push(self.wrapped(coverage::causes(&entries)));
+            paragraphs.push(self.wrapped(self.additions(report)));
         }
         paragraphs.push(self.edits(&report.edits, !report.targets.is_empty()));
         paragraphs.push(self.overrides(report));
@@ -51,6 +52,28 @@ impl Layout {
                 .map(|lines| String::from_iter(lines.iter().map(line))),
         )
         .join("\n")
+    }
+
+    /// A platform's controller may add to every object of a kind, so they are only counted unless all is asked for.
+    fn additions(&self, report: &StatusReport) -> Vec<String> {
+        let mut by_message = BTreeMap::<&str, Vec<&str>>::new();
+        for added in report.targets.iter().flat_map(|it| &it.additions) {
+            by_message
+                .entry(&added.message)
+                .or_default()
+                .extend(added.object.as_deref());
+        }
+
+        let lines = by_message.into_iter().map(|(message, objects)| {
+            let named = match &objects[..] {
+                [first, _, ..] if !self.lists_all => {
+                    format!("{first} and {} more", objects.len() - 1)
+                }
+                all => all.join(", "),
+            };
+            format!("For information: {named}: {message}")
+        });
+        lines.collect()
     }
 
     fn overrides(&self, report: &StatusReport) -> Vec<String> {

@@ -242,10 +242,8 @@ impl Object<'_> {
         } else {
             ""
         };
-        let mut changes: Vec<GitChange> =
-            views::about(self.cluster, "gitchanges", place).map_err(|error| {
-                views::unanswered(self.cluster, &error, &format!("namespace {namespace}"))
-            })?;
+        let mut changes: Vec<GitChange> = views::about(self.cluster, "gitchanges", place)
+            .map_err(|error| views::unanswered(self.cluster, &error, Some(namespace.as_str())))?;
         changes.sort_by_key(|it| it.spec.resource_version.parse::<u64>().ok());
 
         let group = |version: &str| version.rsplit_once('/').unwrap_or_default().0.to_owned();

@@ -40,6 +40,8 @@ pub struct Fetch {
     pub values_files: BTreeSet<RepoPath>,
     /// Whether one of them may give a Kustomization its settings.
     pub takes_all_routes: bool,
+    /// Whether to wait for Argo CD's own poll if an Application may not be patched.
+    pub may_await_poll: bool,
     /// A time after the push, on the wall clock and on the monotonic one.
     pub landed_at: model::Millis,
     pub started: Instant,
@@ -62,17 +64,27 @@ pub async fn find(api: &Api, owner: &ApplierOwner) -> Result<Vec<(Reference, Val
         ),
     };
 
-    let mut found = Vec::new();
+    let (mut found, mut denial, mut is_missing) = (Vec::new(), None, false);
     for reference in references {
         let object = match api.get(&reference).await {
-            Err(ApiError::NotFound(_)) => continue,
+            Err(ApiError::NotFound(_)) => {
+                is_missing = true;
+                continue;
+            }
+            // Without the right to list them everywhere, some of the namespaces are guesses.
+            Err(error @ ApiError::Forbidden(..)) => {
+                denial.get_or_insert(error);
+                continue;
+            }
             read => read?,
         };
         if reference.resource != APPLICATION || Application::read(&object).owner() == *owner {
             found.push((reference, object));
         }
     }
-    Ok(found)
+    denial
+        .filter(|_| found.is_empty() && !is_missing)
+        .map_or(Ok(found), Err)
 }
 
 /// Has Flux reconcile, or Argo CD compare. With `is_forced`, a HelmRelease is upgraded.
@@ -298,13 +310,33 @@ impl Fetch {
 
     async fn refresh_until_compared(&self, application: &Reference) -> Result<Value, ApiError> {
         loop {
-            let object = refresh(&self.api, application, self.started).await?;
+            let object = match refresh(&self.api, application, self.started).await {
+                Err(ApiError::Forbidden(..)) if self.may_await_poll => {
+                    return self.await_poll(application).await;
+                }
+                refreshed => refreshed?,
+            };
             let has_failed =
                 items(&object["status"]["conditions"]).any(|it| it["type"] == "ComparisonError");
             if !has_failed {
                 return Ok(object);
             }
             sleep(self.started.elapsed().max(MAX_POLL_INTERVAL)).await;
+        }
+    }
+
+    /// Returns an Application once it has compared a revision that is not known to lack the commit, or has none of Git.
+    async fn await_poll(&self, application: &Reference) -> Result<Value, ApiError> {
+        loop {
+            let object = self.api.get(application).await?;
+            let sync = &object["status"]["sync"];
+            let compared = items(&sync["revisions"]).chain([&sync["revision"]]);
+            let commits = Vec::from_iter(compared.filter_map(text).filter_map(commit_of));
+
+            if commits.is_empty() || commits.iter().any(|it| !self.earlier.contains(it)) {
+                return Ok(object);
+            }
+            pause(self.started).await;
         }
     }
 

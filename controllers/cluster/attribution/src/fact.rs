@@ -101,7 +101,7 @@ impl Fact {
         .chain(author.groups.names())
         .chain(detail)
         .chain(uids.into_iter().flatten());
-        let bytes: usize = strings.map(String::len).sum();
+        let bytes = strings.map(String::len).sum::<usize>() + author.access_details.bytes();
         1 + (uids.map_or(0, BTreeSet::len) / 16).max(bytes / 1024)
     }
 }

@@ -1,9 +1,9 @@
-//! The administrator's rules that give users a name and an email. Pure.
+//! The administrator's rules that give users a name, an email and a role. Pure.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
-use model::Identity;
+use model::{Identity, UserRole, Usernames};
 use regex::Regex;
 use serde::Deserialize;
 
@@ -11,7 +11,11 @@ use crate::user::bounded;
 
 /// Rules of which the first that matches a user applies. It is parsed from a JSON list.
 #[derive(Debug, Clone, Default)]
-pub struct AuthorMapping(Vec<Rule<Regex>>);
+pub struct AuthorMapping {
+    rules: Vec<Rule<Regex>>,
+    appliers: Usernames,
+    controllers: Usernames,
+}
 
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,22 +37,78 @@ impl FromStr for AuthorMapping {
             rule.compile()
                 .map_err(|error| format!("rule {number}: {error}"))
         });
-        rules.collect::<Result<_, _>>().map(Self)
+        Ok(Self {
+            rules: rules.collect::<Result<_, _>>()?,
+            ..Self::default()
+        })
     }
 }
 
 impl AuthorMapping {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.rules.is_empty()
+    }
+
+    /// Adds the users that are programs, although their names may look like a person's.
+    #[must_use]
+    pub fn with_roles(self, appliers: Usernames, controllers: Usernames) -> Self {
+        Self {
+            appliers,
+            controllers,
+            ..self
+        }
+    }
+
+    pub fn appliers(&self) -> &Usernames {
+        &self.appliers
+    }
+
+    /// Returns the author for a `UserInfo` in JSON, unless it has no usable name.
+    pub fn identity_of(&self, user_info: &str) -> Option<Identity> {
+        crate::user::identity(crate::json::Json(user_info), self)
     }
 
     /// `extra` returns the user's value for a key. The username stays as it is.
-    pub(crate) fn apply(&self, user: Identity, extra: &dyn Fn(&str) -> Option<String>) -> Identity {
-        self.0
-            .iter()
-            .find_map(|rule| rule.apply(&user, extra))
+    pub(crate) fn apply(
+        &self,
+        mut user: Identity,
+        extra: &dyn Fn(&str) -> Option<String>,
+    ) -> Identity {
+        let roles = [
+            (&self.appliers, UserRole::Applier),
+            (&self.controllers, UserRole::Controller),
+        ];
+        user.role = roles
+            .into_iter()
+            .find_map(|(names, role)| names.contains(&user.username).then_some(role));
+
+        let by_rule = self.rules.iter().find_map(|rule| rule.apply(&user, extra));
+        by_rule
+            .or_else(|| of_identity_center(&user, extra))
             .unwrap_or(user)
     }
+}
+
+/// Gives a user of AWS IAM Identity Center the name of her session. Whoever assumes another role can choose that name.
+fn of_identity_center(user: &Identity, extra: &dyn Fn(&str) -> Option<String>) -> Option<Identity> {
+    let ["arn", _, "sts", "", _, resource] = Vec::from_iter(user.username.splitn(6, ':'))[..]
+    else {
+        return None;
+    };
+    let (_, in_username) = resource
+        .strip_prefix("assumed-role/AWSReservedSSO_")?
+        .split_once('/')?;
+
+    // The username has a dash in place of an `@`.
+    let session = extra("sessionName").or_else(|| extra("sessionname"));
+    let session = session.unwrap_or_else(|| in_username.to_owned());
+    let has_claims = user.display_name.is_some() || user.email.is_some();
+    (!has_claims).then(|| Identity {
+        email: Some(session.clone()).filter(|it| Identity::is_usable_email(it)),
+        display_name: Some(session),
+        is_mapped: true,
+        ..user.clone()
+    })
 }
 
 impl Rule<String> {
@@ -189,6 +249,28 @@ mod tests {
                 author.with_trailer("a"),
                 format!("a\n\nKubernetes-user: {username}\n")
             );
+        }
+    }
+
+    #[test]
+    fn only_identity_center_vouches_for_the_name_of_a_session() {
+        let own_rule = r#"[{"username": ".*Admin.*", "name": "Admins", "email": "admins@a.org"}]"#;
+        let mapping: AuthorMapping = own_rule.parse().unwrap();
+        for (role, session, expected) in [
+            ("AWSReservedSSO_Dev_1", "jo@a.org", "jo@a.org jo@a.org"),
+            ("AWSReservedSSO_Dev_1", "jo", "jo jo@b.org"),
+            ("AWSReservedSSO_Admin_1", "jo@a.org", "Admins admins@a.org"),
+            (
+                "dev",
+                "jo@a.org",
+                "arn:aws:sts::1:assumed-role/dev/s arnawssts1assumed-roledevs@b.org",
+            ),
+        ] {
+            let user = json!({"username": format!("arn:aws:sts::1:assumed-role/{role}/s"), "extra": {"sessionName": [session]}});
+            let author = Author::Actor(mapping.identity_of(&user.to_string()).unwrap());
+            let Signature { name, email } =
+                author.signature_in(&Signature::default(), Some("b.org"));
+            assert_eq!(format!("{name} {email}"), expected);
         }
     }
 

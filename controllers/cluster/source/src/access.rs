@@ -35,6 +35,7 @@ impl Connection {
             Some(user) => {
                 spec["user"] = user.username.as_str().into();
                 spec["groups"] = user.groups.names().into();
+                user.access_details.add_to_review(&mut spec);
                 ("SubjectAccessReview", "subjectaccessreviews")
             }
             None => ("SelfSubjectAccessReview", "selfsubjectaccessreviews"),

@@ -24,6 +24,9 @@ pub trait Appliers: Send + Sync + 'static {
     /// Returns whether they run in another cluster than the objects that they deploy.
     fn are_remote(&self) -> bool;
 
+    /// Returns the client of the cluster that has the appliers of `spec.appliers`, while its KubeProvider is usable.
+    fn client(&self) -> Option<kube::Client>;
+
     /// Returns the reader of their Secrets, which keeps nothing else running.
     fn secrets(&self) -> ReadSecrets;
 }

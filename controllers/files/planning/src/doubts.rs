@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use manifests::plan::EncryptReason;
 use manifests::{Decision, Outcome};
-use model::capture::unknown_editor;
+use model::capture::{added_by_program, unknown_editor};
 use model::{Actor, Edit, FieldPath, Refusal, RefusalCode, RefusalScope, ResourceId};
 
 /// The fields of one object that are reported if they differ from Git.
@@ -30,6 +30,8 @@ pub(crate) enum Reason {
 
     /// A reviewer has closed or corrected this edit.
     Overruled,
+    /// Like `Unlisted`, for what Git does not set.
+    Added(String),
 }
 
 impl Reason {
@@ -49,6 +51,7 @@ impl Reason {
                 "apply the folder or undo the change in the cluster; after that, repeat the edit if it is still wanted",
             ),
             Self::Unlisted(entry) => unknown_editor(id, entry),
+            Self::Added(entry) => added_by_program(id, entry),
             Self::GitMayBeAhead => refusal(
                 RefusalCode::GitMayBeAhead,
                 id,

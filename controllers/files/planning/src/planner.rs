@@ -106,6 +106,7 @@ impl<'a> Planner<'a> {
     /// # Errors
     /// Fails if file content cannot be read, or if [`Cluster::convert`] fails.
     pub fn plan<'p>(mut self, intents: &[Intent], policy: &'p Policy) -> Result<Plan<'p>, Error> {
+        let intents = &*sparing_added_items(intents);
         if policy.readers.is_some() || !policy.needs_readers() || intents.is_empty() {
             return self.plan_with(intents, policy);
         }
@@ -388,6 +389,19 @@ impl<'a> Planner<'a> {
             encryption,
         )
     }
+}
+
+/// Keeps the items that a program has added to a list out of an edit of that list.
+fn sparing_added_items(intents: &[Intent]) -> Cow<'_, [Intent]> {
+    let mut spared = Cow::Borrowed(intents);
+    for (position, intent) in intents.iter().enumerate() {
+        if let Intent::Upsert(edit) = intent
+            && let Some(edit) = edit.sparing_added_items()
+        {
+            spared.to_mut()[position] = Intent::Upsert(Arc::new(edit));
+        }
+    }
+    spared
 }
 
 /// Refuses the rejected objects that no intent names, such as the chart output of a snapshot.

@@ -149,6 +149,9 @@ pub struct TargetConfig {
     /// The name of its source cluster.
     #[serde(default)]
     pub cluster: String,
+    /// The domain of the email of an author who has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub email_domain: Option<String>,
     /// The folder that it owns.
     pub folder: FolderPath,
     /// When its commit windows close.

@@ -385,8 +385,8 @@ fn target_gauges(
         let mut totals = BTreeMap::<_, usize>::new();
         for entry in reader.now().branches.values() {
             for (target, view) in &entry.view.now().targets {
-                for ((_, reason), entries) in &view.unwritten.counts {
-                    *totals.entry((target.clone(), *reason)).or_default() += entries;
+                for (reason, entries) in view.unwritten.differences() {
+                    *totals.entry((target.clone(), reason)).or_default() += entries;
                 }
             }
         }

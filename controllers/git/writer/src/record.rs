@@ -3,6 +3,7 @@
 use std::io::Write;
 use std::sync::Arc;
 
+use serde_json::Value;
 pub use writer_state::record::{Line, effects_without_content, without_content};
 
 /// Appends lines to a file that other branch writers may share.
@@ -23,14 +24,28 @@ impl Recorder {
 
     /// Appends one line. A failure is not fatal, because the record is only a debugging aid.
     pub fn append(&self, line: &Line) {
-        let Ok(mut text) = serde_json::to_vec(line) else {
+        let Ok(mut line) = serde_json::to_value(line) else {
             return;
         };
+        remove_access_details(&mut line);
+        let mut text = line.to_string().into_bytes();
         text.push(b'\n');
         if let Ok(mut sink) = self.sink.lock()
             && let Err(error) = sink.write_all(&text).and_then(|()| sink.flush())
         {
             tracing::warn!(%error, "cannot write the step record");
         }
+    }
+}
+
+/// Authors occur in most events and effects, and no step depends on their details.
+fn remove_access_details(value: &mut Value) {
+    match value {
+        Value::Object(entries) => {
+            entries.remove(model::AccessDetails::KEY);
+            entries.values_mut().for_each(remove_access_details);
+        }
+        Value::Array(items) => items.iter_mut().for_each(remove_access_details),
+        _ => {}
     }
 }

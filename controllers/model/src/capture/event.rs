@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::evidence::username;
+use super::controllers::matches_any;
+use super::evidence::{TOOLS, username};
 use super::{Capture, Origin};
 use crate::fields::{FieldPath, Ownership};
 use crate::{Change, Delivery, DesiredObject, Edit, Operation, Writer};
@@ -18,6 +19,8 @@ const NAMESPACE_CONTROLLER: &str = "system:serviceaccount:kube-system:namespace-
 pub(crate) struct Write {
     /// `None` for a removal, which records no field manager.
     pub(crate) manager: Option<String>,
+    #[serde(skip_serializing_if = "Managers::is_default")]
+    pub(crate) managers: Managers,
     /// The changed fields that are a controller's, unless the author is an editor.
     #[serde(skip)]
     controlled: Vec<FieldPath>,
@@ -30,6 +33,28 @@ pub(crate) struct Write {
     /// Whether a mirror saw it.
     #[serde(skip)]
     pub(crate) is_mirrored: bool,
+}
+
+/// What the other field managers of the object show about a write.
+#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Managers {
+    /// Whether the write's manager also writes the object's status.
+    writes_status: bool,
+    /// Whether nobody else had any of the changed fields.
+    only_adds: bool,
+    /// Whether a program other than the applier had written the object before.
+    pub(crate) has_program: bool,
+}
+
+impl Managers {
+    #[expect(
+        clippy::trivially_copy_pass_by_ref,
+        reason = "serde passes a reference"
+    )]
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 impl Write {
@@ -69,8 +94,20 @@ impl Write {
             set = vec![FieldPath::of_keys(&["stringData"])];
         }
 
+        let manager = owners.last_writer(&set);
+        let is_its_own = |field: &FieldPath| match &earlier_owners.managers(field)[..] {
+            [] => field.get(old).is_none(),
+            earlier => earlier.iter().all(|it| Some(*it) == manager),
+        };
+        let mut others = earlier_owners.other_managers();
+
         Self {
-            manager: owners.last_writer(&set).map(str::to_owned),
+            manager: manager.map(str::to_owned),
+            managers: Managers {
+                writes_status: manager.is_some_and(|it| owners.writes_status(it)),
+                only_adds: manager.is_some() && changed.iter().all(is_its_own),
+                has_program: others.any(|it| Some(it) != manager && !matches_any(TOOLS, it)),
+            },
             controlled: after.controlled_since(Some(before)),
             is_only_controlled: before.digest == after.digest,
             is_incidental: before.user_finalizers == after.user_finalizers
@@ -80,7 +117,10 @@ impl Write {
     }
 
     pub(crate) fn without_content(&self) -> Self {
-        Self::by(self.manager.clone())
+        Self {
+            managers: self.managers,
+            ..Self::by(self.manager.clone())
+        }
     }
 }
 
@@ -199,13 +239,31 @@ impl Capture {
         }
     }
 
+    /// Returns why a change is not written for its writer, if that is not known to be an editor.
+    pub fn refusal_of_writer(&self, delivery: &Delivery) -> Option<crate::Refusal> {
+        let (id, entry) = (delivery.object_id(), self.unlisted(delivery)?);
+        Some(
+            match write_of(delivery).is_some_and(|it| it.managers.only_adds) {
+                true => super::added_by_program(id, &entry),
+                false => super::unknown_editor(id, &entry),
+            },
+        )
+    }
+
     fn writer_of(&self, delivery: &Delivery) -> Origin {
-        let manager = match &delivery.change {
-            Change::Upsert { object, .. } => {
-                object.write.as_ref().and_then(|it| it.manager.as_deref())
-            }
-            Change::Remove { .. } => None,
-        };
-        self.writer(&delivery.author, manager)
+        let write = write_of(delivery);
+        let manager = write.and_then(|it| it.manager.as_deref());
+        self.writer_with(
+            &delivery.author,
+            manager,
+            write.is_some_and(|it| it.managers.writes_status),
+        )
+    }
+}
+
+fn write_of(delivery: &Delivery) -> Option<&Write> {
+    match &delivery.change {
+        Change::Upsert { object, .. } => object.write.as_deref(),
+        Change::Remove { .. } => None,
     }
 }

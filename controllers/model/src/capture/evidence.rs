@@ -3,7 +3,9 @@
 use super::Capture;
 use super::controllers::{is_controller, is_listed, matches_any};
 use crate::fields::{APPLIERS, FieldPath, HELM, Ownership};
-use crate::{Actor, Author, DesiredObject, Refusal, RefusalCode, RefusalScope, ResourceId};
+use crate::{
+    Actor, Author, DesiredObject, Refusal, RefusalCode, RefusalScope, ResourceId, UserRole,
+};
 
 /// Field managers of the tools that people edit with. Browsers are recorded as `Mozilla`.
 pub(super) const TOOLS: &[&str] = &[
@@ -49,7 +51,8 @@ impl Capture {
             Origin::Applier
         } else if self.is_editor(author) || manager.is_some_and(|it| self.lists(it)) {
             Origin::Editor
-        } else if user.is_some_and(is_controller)
+        } else if author.role() == Some(UserRole::Controller)
+            || user.is_some_and(is_controller)
             || manager.is_some_and(|name| is_listed(|it| it.managers, name))
         {
             Origin::Controller
@@ -60,6 +63,35 @@ impl Capture {
             manager
                 .or(user)
                 .map_or(Origin::Editor, |it| Origin::Unlisted(it.to_owned()))
+        }
+    }
+
+    /// Like [`Self::writer`], for an object with these field managers.
+    pub fn writer_among(
+        &self,
+        author: &Author,
+        manager: Option<&str>,
+        owners: &Ownership,
+    ) -> Origin {
+        self.writer_with(
+            author,
+            manager,
+            manager.is_some_and(|it| owners.writes_status(it)),
+        )
+    }
+
+    /// A program that writes an object's status is its controller, whatever its username looks like.
+    pub(super) fn writer_with(
+        &self,
+        author: &Author,
+        manager: Option<&str>,
+        writes_status: bool,
+    ) -> Origin {
+        match self.writer(author, manager) {
+            Origin::Editor if writes_status && !self.names(author) => {
+                self.writer(&Author::Operator, manager)
+            }
+            origin => origin,
         }
     }
 
@@ -85,7 +117,7 @@ impl Capture {
         let origins = owners
             .managers(field)
             .into_iter()
-            .map(|it| self.writer(author, Some(it)));
+            .map(|it| self.writer_among(author, Some(it), owners));
         let strongest = origins.min_by_key(|origin| match origin {
             Origin::Applier => 0,
             Origin::Editor => 1,
@@ -115,9 +147,11 @@ impl Capture {
 }
 
 impl Author {
-    /// Returns whether it is the service account of Argo CD's controller. That of a remote cluster serves the UI too.
+    /// Returns whether it is the service account of Argo CD's controller, or a named applier. The account of a remote
+    /// cluster serves the UI too.
     pub fn is_argo_cd(&self) -> bool {
-        username(self).is_some_and(|it| matches_any(ARGO_CD_USERS, it))
+        self.role() == Some(UserRole::Applier)
+            || username(self).is_some_and(|it| matches_any(ARGO_CD_USERS, it))
     }
 }
 
@@ -144,5 +178,15 @@ pub fn unknown_editor(id: &ResourceId, entry: &str) -> Refusal {
         waits: false,
         yields_to: None,
         fields: Vec::new(),
+    }
+}
+
+/// Returns the report of fields that such a writer has added, and that Git does not set.
+pub fn added_by_program(id: &ResourceId, entry: &str) -> Refusal {
+    Refusal {
+        code: RefusalCode::AddedByProgram,
+        message: format!("{entry:?} is not a known editor, so what it adds stays out of Git"),
+        remedy: format!("nothing, unless it acts for people; then add {entry:?} to spec.editors"),
+        ..unknown_editor(id, entry)
     }
 }

@@ -31,6 +31,9 @@ pub(crate) struct Kept {
     /// The annotation with the reason of a change. It is part of an edit, but goes into the message of its commit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     change_cause: Vec<FieldPath>,
+    /// Lists without keys as they were before an edit, which may have had items of a program. Only set for a plan.
+    #[serde(skip)]
+    pub(crate) lists_before: Vec<(FieldPath, Vec<Value>)>,
 }
 
 impl Kept {
@@ -58,6 +61,7 @@ impl Kept {
             && self.injected.is_empty()
             && self.excluded.is_empty()
             && self.change_cause.is_empty()
+            && self.lists_before.is_empty()
     }
 
     pub(crate) fn restore_excluded(&self, document: &Value, value: &mut Value) {
@@ -184,6 +188,9 @@ impl DesiredObject {
     pub fn keep(&self, document: &Value, wanted: &mut Value) {
         self.keep_unedited(document, wanted);
         copy_fields(wanted, document, &self.kept.change_cause);
+        for (list, before) in &self.kept.lists_before {
+            super::lists::leave_out_added(list, before, document, wanted);
+        }
     }
 
     /// Returns the field of `kubernetes.io/change-cause`, if the object has that and it stays out of the files.

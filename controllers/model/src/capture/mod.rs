@@ -8,6 +8,7 @@ mod evidence;
 mod exclude;
 mod helm;
 mod kept;
+mod lists;
 mod sender;
 
 #[cfg(test)]
@@ -19,11 +20,12 @@ use crate::time::Millis;
 pub use controllers::is_controller;
 pub(crate) use creation::Creation;
 pub use creation::NoDocumentReason;
-pub(crate) use event::Write;
-pub use evidence::{Origin, unknown_editor};
+pub(crate) use event::{Managers, Write};
+pub use evidence::{Origin, added_by_program, unknown_editor};
 pub use exclude::{ExcludedFields, Exclusions};
 pub use helm::{HelmValues, NamedChart, NamedRelease, SideEffects};
 pub(crate) use kept::Kept;
+pub use lists::is_addition;
 pub use sender::Sender;
 
 /// The settings `capture`, `editors`, `exclude`, `helm` and `passwords` of a target.

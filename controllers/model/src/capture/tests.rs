@@ -167,6 +167,29 @@ fn a_controllers_write_is_dropped_unless_its_author_is_a_person() {
 }
 
 #[test]
+fn what_writes_the_status_is_no_editor_whatever_its_username() {
+    let before = state(&live(&[("kubectl", "size", json!(1))]));
+    for (manager, user, is_listed) in [
+        ("queues", "arn:aws:sts::1:assumed-role/queues/session", true),
+        ("queues", "self-service-portal", false),
+        ("kubectl-patch", "dana", false),
+        ("k9s", "dana", false),
+    ] {
+        let mut after = live(&[
+            ("kubectl", "size", json!(1)),
+            (manager, "timeout", json!(30)),
+        ]);
+        let entries = after.value["metadata"]["managedFields"]
+            .as_array_mut()
+            .unwrap();
+        entries.push(json!({"manager": manager, "subresource": "status"}));
+
+        let (_, entry) = event(Some(&before), &state(&after), user).unwrap();
+        assert_eq!(entry.is_some(), is_listed, "{manager} of {user}");
+    }
+}
+
+#[test]
 fn a_document_keeps_what_it_has_at_a_controllers_list_item() {
     let template = |container: Value| json!({"spec": {"containers": [container]}});
     let hashed = |hash: &str| {

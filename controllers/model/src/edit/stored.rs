@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::{Edit, Old, OldValue, Timing};
-use crate::capture::Write;
+use crate::capture::{Managers, Write};
 use crate::fields::{FieldPath, Place, Reorder};
 use crate::object::DesiredObject;
 
@@ -31,11 +31,12 @@ pub(super) struct StoredEdit {
     replaced: Vec<StoredValue>,
 }
 
-/// Only earlier releases wrote more than the manager.
+/// Only earlier releases wrote more than the managers.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct StoredWrite {
     manager: Option<String>,
+    managers: Managers,
     texts: Vec<StoredValue>,
     added: Vec<FieldPath>,
     reorders: Vec<Reorder>,
@@ -80,7 +81,9 @@ impl From<StoredEdit> for Edit {
             }
         }
         edit.reorders.extend(write.reorders);
-        edit.write = Some(Box::new(Write::by(write.manager)));
+        let mut read = Write::by(write.manager);
+        read.managers = write.managers;
+        edit.write = Some(Box::new(read));
         edit
     }
 }

@@ -33,6 +33,9 @@ struct Manager {
     may_be_migration: bool,
     /// Whether it is that of `kubectl apply`, on the client or the server side.
     is_kubectl_apply: bool,
+    /// Whether it also writes the object's `status` subresource.
+    #[serde(default)]
+    writes_status: bool,
     time: String,
     /// The API version in which `fields` are spelled.
     version: String,
@@ -47,21 +50,22 @@ impl Ownership {
             metadata["annotations"]["kubectl.kubernetes.io/last-applied-configuration"].as_str();
         let is_tracked = last_applied.is_some_and(|manifest| manifest.contains(TRACKING_ID));
         let entries = metadata["managedFields"].as_array().into_iter().flatten();
-        let managers = entries
-            .filter(|entry| entry["subresource"] != "status")
-            .map(|entry| {
-                let text = |key: &str| entry[key].as_str().unwrap_or_default().to_owned();
-                Manager {
-                    is_applier: APPLIERS.contains(&text("manager").as_str()),
-                    may_be_migration: is_tracked && entry["manager"] == CLIENT_SIDE_APPLY,
-                    is_kubectl_apply: entry["manager"] == CLIENT_SIDE_APPLY
-                        || (entry["manager"] == "kubectl" && entry["operation"] == "Apply"),
-                    name: text("manager"),
-                    time: text("time"),
-                    version: text("apiVersion"),
-                    fields: entry["fieldsV1"].clone(),
-                }
-            });
+        let (of_status, others): (Vec<_>, Vec<_>) =
+            entries.partition(|entry| entry["subresource"] == "status");
+        let managers = others.into_iter().map(|entry| {
+            let text = |key: &str| entry[key].as_str().unwrap_or_default().to_owned();
+            Manager {
+                is_applier: APPLIERS.contains(&text("manager").as_str()),
+                may_be_migration: is_tracked && entry["manager"] == CLIENT_SIDE_APPLY,
+                is_kubectl_apply: entry["manager"] == CLIENT_SIDE_APPLY
+                    || (entry["manager"] == "kubectl" && entry["operation"] == "Apply"),
+                writes_status: of_status.iter().any(|it| it["manager"] == entry["manager"]),
+                name: text("manager"),
+                time: text("time"),
+                version: text("apiVersion"),
+                fields: entry["fieldsV1"].clone(),
+            }
+        });
         let managers: Vec<_> = managers.collect();
         // Argo CD writes the annotation too.
         let is_kubectls = managers.iter().all(|it| !it.is_applier)
@@ -79,6 +83,21 @@ impl Ownership {
             manager.is_applier |= HELM.contains(&manager.name.as_str());
         }
         self
+    }
+
+    /// Returns whether a field manager writes the object's status besides other fields.
+    pub(crate) fn writes_status(&self, manager: &str) -> bool {
+        self.0
+            .iter()
+            .any(|it| it.writes_status && it.name == manager)
+    }
+
+    /// Returns the names of the managers that are no appliers.
+    pub(crate) fn other_managers(&self) -> impl Iterator<Item = &str> {
+        self.0
+            .iter()
+            .filter(|it| !it.is_applier)
+            .map(|it| it.name.as_str())
     }
 
     /// Returns the manifest of the last `kubectl apply`, or null.

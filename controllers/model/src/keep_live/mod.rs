@@ -30,6 +30,17 @@ pub struct Update<'a> {
     pub written: &'a Value,
 }
 
+impl Update<'_> {
+    /// Argo CD takes over the fields of `kubectl apply` without naming a field manager. Its UI may have the same user and
+    /// names none either, so a changed value never counts.
+    pub fn is_by_applier(self) -> bool {
+        let requester = self.requester;
+        let may_take_over = requester.is_named && requester.field_manager.is_empty();
+        requester.is_applier()
+            || (may_take_over && differs_only_in_managers(self.written, self.live))
+    }
+}
+
 /// An edit that the applier's run may lack.
 #[derive(Debug, Clone, Copy)]
 pub struct PendingEdit<'a> {
@@ -51,7 +62,7 @@ pub struct Kept {
 pub fn keep(update: Update<'_>, edits: &[PendingEdit<'_>]) -> Option<Kept> {
     let Update { live, written, .. } = update;
     let is_paused = live.as_object().is_some_and(crate::pause::has_label);
-    if edits.is_empty() || is_paused || !update.requester.is_applier() {
+    if edits.is_empty() || is_paused || !update.is_by_applier() {
         return None;
     }
 

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use crate::author::MASTERS;
 use crate::resource::TypeId;
-use crate::{Namespace, ServedType};
+use crate::{Namespace, ServedType, Usernames};
 
 /// The namespaces whose writes are never reviewed, because the control plane depends on them.
 pub const UNCOVERED_NAMESPACES: [&str; 2] = ["kube-node-lease", "kube-system"];
@@ -25,6 +25,8 @@ pub struct Requester<'a> {
     pub groups: &'a [String],
     /// Empty if the request names none.
     pub field_manager: &'a str,
+    /// Whether the administrator has named the user as an applier.
+    pub is_named: bool,
 }
 
 impl Requester<'_> {
@@ -33,12 +35,16 @@ impl Requester<'_> {
         let is_service_account = self.username.starts_with(SERVICE_ACCOUNT);
         let is_master = self.groups.iter().any(|group| group == MASTERS);
         (is_service_account && self.username.ends_with(ARGO_CD))
-            || ((is_service_account || is_master) && MANAGERS.contains(&self.field_manager))
+            || ((is_service_account || is_master || self.is_named) && self.has_appliers_manager())
+    }
+
+    pub fn has_appliers_manager(self) -> bool {
+        MANAGERS.contains(&self.field_manager)
     }
 }
 
-/// Returns [`Requester::is_applier`] as a match condition of a webhook.
-pub fn applier_condition() -> String {
+/// Returns [`Requester::is_applier`] as a match condition of a webhook. Every write of a `named` user matches.
+pub fn applier_condition(named: &Usernames) -> String {
     let is_service_account =
         format!(r#"request.userInfo.username.startsWith("{SERVICE_ACCOUNT}")"#);
     let is_argo_cd = format!(r#"request.userInfo.username.endsWith("{ARGO_CD}")"#);
@@ -47,9 +53,14 @@ pub fn applier_condition() -> String {
         "has(request.options.fieldManager) && request.options.fieldManager in {}",
         json!(MANAGERS)
     );
-    format!(
+    let usual = format!(
         "({is_service_account} && {is_argo_cd}) || (({is_service_account} || {is_master}) && {has_manager})"
-    )
+    );
+
+    match named.is_empty() {
+        true => usual,
+        false => format!("{usual} || {}", named.condition()),
+    }
 }
 
 /// Returns whether an update of an object in `namespace` can be kept live. `own_namespace` is the operator's.

@@ -9,6 +9,7 @@ const FLUX: Requester<'static> = Requester {
     username: "system:serviceaccount:flux-system:kustomize-controller",
     groups: &[],
     field_manager: "kustomize-controller",
+    is_named: false,
 };
 
 /// Returns a workload with this container.
@@ -275,6 +276,7 @@ fn an_applier_is_known_by_its_account_and_its_field_manager() {
             username,
             groups,
             field_manager,
+            is_named: false,
         };
         assert_eq!(requester.is_applier(), expected, "{username}");
     }
@@ -359,7 +361,7 @@ proptest! {
         states in histories(),
         field_manager in prop::sample::select(vec!["", "kubectl-patch", "kustomize-controller", "argocd-controller"]),
     ) {
-        let person = Requester { username: "dana", groups: &[], field_manager };
+        let person = Requester { username: "dana", groups: &[], field_manager, is_named: false };
         prop_assert_eq!(&stored(person, &states, &states[0].0), &states[0].0);
     }
 }

@@ -16,6 +16,7 @@ use applier::keep_live::{KeepLive, Run};
 use attribution::AdmissionSource;
 use attribution::admission::Write;
 use model::capture::Origin;
+use model::fields::Ownership;
 use model::{Author, Namespace, ServedType};
 use supervisor::{RunningTarget, RunningTargets};
 
@@ -58,6 +59,7 @@ impl Reviewer {
         if let Some(run) = started_run(&write) {
             self.keep_live.review_run(run);
         }
+        self.note_unkept_write(&write);
         let promise = self.record_edit(&write);
         let promise = self.warn_of_rollback(&write).or(promise);
         if write.sub_resource == "scale" {
@@ -83,7 +85,12 @@ fn started_run(write: &Write) -> Option<Run> {
 fn is_by_editor(mirror: &RunningTarget, write: &Write) -> bool {
     let manager = Some(write.manager.as_str()).filter(|name| !name.is_empty());
     let author = Author::Actor(write.user.clone());
-    mirror.config.capture.writer(&author, manager) == Origin::Editor
+    let owners = write.object.as_ref().map(Ownership::of).unwrap_or_default();
+    mirror
+        .config
+        .capture
+        .writer_among(&author, manager, &owners)
+        == Origin::Editor
 }
 
 /// Returns a type as a target's cluster serves it, whether or not it is watched.

@@ -1,11 +1,12 @@
-//! Warns an editor of a write that `spec.keepLive` cannot keep live.
+//! Reports what `spec.keepLive` cannot keep live: to an editor before it is reverted, and to the target when it is.
 
 use std::sync::Arc;
 
 use attribution::admission::Write;
 use model::capture::FolderKind;
-use model::keep_live::can_be_kept;
-use model::{LiveObject, Namespace};
+use model::keep_live::{Requester, Update, can_be_kept};
+use model::{LiveObject, Namespace, ObjectName, ResourceId, UserRole};
+use serde_json::Value;
 use supervisor::RunningTarget;
 
 use super::warning::is_deployed;
@@ -15,6 +16,41 @@ const MAY_BE_REVERTED: &str =
     "GitOps Reverser cannot keep this change live, so Flux or Argo CD may revert it";
 
 impl Reviewer {
+    /// Looks at an update with an applier's field manager, which the mutating webhook does not get for its user.
+    pub(super) fn note_unkept_write(&self, write: &Write) -> Option<()> {
+        let requester = Requester {
+            username: &write.user.username,
+            groups: write.user.groups.names(),
+            field_manager: &write.manager,
+            is_named: write.user.role == Some(UserRole::Applier),
+        };
+        if requester.is_applier()
+            || !requester.has_appliers_manager()
+            || !write.sub_resource.is_empty()
+        {
+            return None;
+        }
+
+        let (old, new) = (write.old_object.as_ref()?, write.object.as_ref()?);
+        let text = |key: &str| old.get("metadata")?[key].as_str();
+        let id = ResourceId {
+            type_id: write.type_id.clone(),
+            namespace: Some(Namespace::new(text("namespace")?).ok()?),
+            name: ObjectName::new(text("name")?).ok()?,
+        };
+        self.keep_live.follows_object(&id).then(|| {
+            let [live, written] = &[old, new].map(|it| Value::Object(it.clone()));
+            self.keep_live.note_unkept(
+                &id,
+                Update {
+                    requester,
+                    live,
+                    written,
+                },
+            );
+        })
+    }
+
     pub(super) fn warn_of_revert(&self, write: &Write) -> Option<String> {
         let targets = self.mirrors.now();
         let mut keeping = targets

@@ -9,7 +9,10 @@ use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
 
 /// Takes the reviews of the mutating webhook.
-pub(crate) struct UpdateSink(pub(crate) KeepLive);
+pub(crate) struct UpdateSink {
+    pub(crate) keep_live: KeepLive,
+    pub(crate) named_appliers: model::Usernames,
+}
 
 #[derive(Deserialize)]
 struct Envelope<Object: Default> {
@@ -49,7 +52,7 @@ impl ReviewSink for UpdateSink {
     fn receive(&self, body: &[u8]) -> Result<(String, Answer), String> {
         // Most objects of a run have no edit, and reading them is most of the work.
         let request = Request::<IgnoredAny>::parse(body)?;
-        let patch = match request.id().filter(|id| self.0.follows_object(id)) {
+        let patch = match request.id().filter(|id| self.keep_live.follows_object(id)) {
             Some(id) => self.patch(&id, &Request::parse(body)?),
             None => None,
         };
@@ -92,12 +95,13 @@ impl UpdateSink {
             requester: Requester {
                 username: &request.user_info.username,
                 groups: &request.user_info.groups,
+                is_named: self.named_appliers.contains(&request.user_info.username),
                 field_manager: request.options["fieldManager"].as_str().unwrap_or_default(),
             },
             live: &request.old_object,
             written: &request.object,
         };
-        let kept = self.0.review_update(id, update)?;
+        let kept = self.keep_live.review_update(id, update)?;
         serde_json::to_vec(&json_patch::diff(&request.object, &kept)).ok()
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use attribution::AuthorMapping;
 use clap::ArgAction::Set;
 use clap::{Args, ValueEnum};
+use model::Usernames;
 
 use super::value::{
     Disallowed, duration, go_bool, name_or_empty, positive_count, positive_duration, trimmed,
@@ -25,6 +26,14 @@ pub struct AttributionFlags {
     /// Rules that give users a name and an email in commits: a list of objects with username, extra, name and email.
     #[arg(long, value_name = "JSON", default_value = "[]", value_parser = author_mapping)]
     pub author_mapping: AuthorMapping,
+
+    /// The usernames of Flux or Argo CD, if they are no service accounts, separated by commas. One may end with `*`.
+    #[arg(long, value_name = "LIST", default_value = "", value_parser = usernames)]
+    pub applier_users: Usernames,
+
+    /// The usernames of further controllers, in the same form. What they write is no edit.
+    #[arg(long, value_name = "LIST", default_value = "", value_parser = usernames)]
+    pub controller_users: Usernames,
 
     /// Set commit authors from audit events; off unless this flag, an audit certificate or `--audit-insecure` is given.
     #[arg(long, value_name = BOOL, default_value = "true", hide_default_value = true, value_parser = go_bool, action = Set)]
@@ -76,6 +85,22 @@ pub enum Transport {
     Redis,
     /// A queue in this process.
     Memory,
+}
+
+impl AttributionFlags {
+    /// Returns all that the flags say about users.
+    pub(crate) fn mapping(&self) -> AuthorMapping {
+        let (appliers, controllers) = (self.applier_users.clone(), self.controller_users.clone());
+        self.author_mapping
+            .clone()
+            .with_roles(appliers, controllers)
+    }
+}
+
+fn usernames(text: &str) -> Result<Usernames, Disallowed> {
+    text.parse().map_err(|entry| Disallowed {
+        allowed: format!("usernames of letters, digits and ._:/@+=#|- that may end with *, separated by commas; invalid: {entry}"),
+    })
 }
 
 fn author_mapping(text: &str) -> Result<AuthorMapping, Disallowed> {

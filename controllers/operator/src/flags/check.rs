@@ -212,19 +212,25 @@ fn route_annotation_needs_attribution(flags: &Flags) -> Option<JointProblem> {
 }
 
 fn mapping_needs_authors(flags: &Flags) -> Option<JointProblem> {
+    const WEBHOOK: &str = "--author-admission-webhook";
+    const AUDIT: &str = "--author-attribution";
+
     let own = &flags.attribution;
-    if own.author_mapping.is_empty()
-        || own.author_attribution
-        || !own.author_admission_webhook.is_empty()
-    {
+    if own.author_attribution || !own.author_admission_webhook.is_empty() {
         return None;
     }
+
+    let names: &[&str] = if !own.author_mapping.is_empty() {
+        &["--author-mapping", WEBHOOK, AUDIT]
+    } else if !own.applier_users.is_empty() {
+        &["--applier-users", WEBHOOK, AUDIT]
+    } else if !own.controller_users.is_empty() {
+        &["--controller-users", WEBHOOK, AUDIT]
+    } else {
+        return None;
+    };
     problem(
-        &[
-            "--author-mapping",
-            "--author-admission-webhook",
-            "--author-attribution",
-        ],
+        names,
         "rules".to_owned(),
         "no rules while neither admission reviews nor audit events name authors",
     )

@@ -51,7 +51,7 @@ pub(super) fn settings(flags: &Flags, environment: &Environment) -> Option<Attri
             route_annotation: (!annotation.is_empty()).then(|| annotation.clone()),
             bind_routes: ingress.audit_bind_routes,
             collection_uid_cap: own.author_attribution_collection_uid_cap as usize,
-            author_mapping: own.author_mapping.clone(),
+            author_mapping: own.mapping(),
         },
         listen: ingress.audit_bind_address.clone(),
         tls: certificates

@@ -44,17 +44,21 @@ pub(super) fn serve(
         source: source.clone(),
         mirrors: mirrors.clone(),
     };
+    let updates = UpdateSink {
+        keep_live: keep_live.clone(),
+        named_appliers: source.named_appliers().clone(),
+    };
     let reviewer = Reviewer {
         source,
         mirrors,
-        keep_live: keep_live.clone(),
+        keep_live,
         rollbacks,
         own_namespace,
     };
     server
         .with_reviews(path(REVIEWS), Arc::new(reviewer))
         .with_reviews(path(UNWATCHED), Arc::new(unwatched))
-        .with_reviews(path(UPDATES), Arc::new(UpdateSink(keep_live)))
+        .with_reviews(path(UPDATES), Arc::new(updates))
 }
 
 /// Returns the leader's keeper.

@@ -61,6 +61,11 @@ pub(crate) fn read(
                 .unwrap_or_else(|| target.spec.kube_provider_ref.name.clone()),
             wording,
             encryption: None,
+            email_domain: target
+                .spec
+                .commit
+                .as_ref()
+                .and_then(|it| it.email_domain.clone()),
             suspended: target.spec.suspend.unwrap_or(false),
         }),
         Ok(_) => Err(problems),

@@ -95,6 +95,7 @@ pub(super) fn order(observed: &Observed) -> Result<MirrorOrder, TargetProblem> {
         encryption: observed.encryption.order.clone(),
         appliers: observed.lookup.clone(),
         chart_login: observed.helm.clone()?,
+        hub_namespaces: admit_to_hub(&observed.subject)?,
         rules,
         generation: 0,
     })

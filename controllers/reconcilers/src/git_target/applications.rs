@@ -344,7 +344,9 @@ pub(super) fn status(observed: &Observed) -> Option<Vec<FolderApplier>> {
                 .and_then(|found| found.substitutes.then_some(true)),
             failing: is_failing.then_some(true),
             build: None,
-            problem: fault.or_else(|| row.problem.clone()),
+            problem: fault
+                .or_else(|| row.unwritten_override.clone())
+                .or_else(|| row.problem.clone()),
             unwatched_types: BTreeSet::from_iter(unwatched).into_iter().collect(),
             objects: row
                 .is_covered

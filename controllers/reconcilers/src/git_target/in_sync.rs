@@ -39,8 +39,7 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
             format!("nothing is written while the folder is refused{}", hint()),
         );
     }
-    if let Some((record, first)) =
-        view.and_then(|it| Some((&it.unwritten, &it.unwritten.entries.first()?.refusal)))
+    if let Some((record, first)) = view.and_then(|it| Some((&it.unwritten, it.unwritten.first()?)))
     {
         let object = first
             .object
@@ -75,6 +74,21 @@ fn evaluate(observed: &Observed, ready: Summary) -> (ConditionStatus, Reason, St
             "changes cannot be pushed; see the condition Ready".to_owned(),
         );
     }
+    let mut covered = observed
+        .findings
+        .coverage
+        .iter()
+        .flat_map(|it| it.covered());
+    if let Some((applier, problem)) =
+        covered.find_map(|row| Some((&row.applier, row.unwritten_override.as_ref()?)))
+    {
+        return (
+            False,
+            Reason::ChangesNotWritten,
+            format!("{applier}: {problem}"),
+        );
+    }
+
     if let Some(failure) = sharing::apply_failure(observed) {
         return (False, Reason::ApplyFailed, failure);
     }

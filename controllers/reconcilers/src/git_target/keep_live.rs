@@ -1,5 +1,6 @@
 //! `spec.keepLive`: the settings of a target's protections, `status.holds` and the condition `KeepLiveReady`.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use applier::keep_live::{Refusal, Report, Settings};
@@ -24,6 +25,10 @@ pub(super) struct Observed {
     pub(super) report: Report,
     pub(super) has_timeout: bool,
     pub(super) is_local: bool,
+    /// Whether the appliers run in a management cluster.
+    pub(super) has_hub: bool,
+    /// The watched types whose writes no webhook gets.
+    pub(super) unreviewed_types: Vec<String>,
     /// The KubeProvider of the appliers' cluster, and the namespaces that it grants.
     pub(super) provider: NamespacedName,
     pub(super) namespaces: NamespaceUnion,
@@ -49,7 +54,7 @@ fn try_configure(context: &Context, observed: &observe::Observed) -> Option<Obse
         Some(hub) => (hub, target.hub.as_ref()?),
         None => (target.provider_key.clone()?, source),
     };
-    let is_local = source.spec.secret_ref.is_none() && provider.spec.secret_ref.is_none();
+    let is_local = source.spec.secret_ref.is_none();
     let namespaces = target_config::grants::granted_appliers(provider, &target.consumer);
 
     let is_granted = |name: &str| Namespace::new(name).is_ok_and(|name| namespaces.allows(&name));
@@ -81,7 +86,23 @@ fn try_configure(context: &Context, observed: &observe::Observed) -> Option<Obse
         .as_ref()
         .and_then(|it| it.admission());
     let webhook = admission.map(|source| source.coverage().borrow().protection_status());
+    let streams = gates::current_streams(observed).into_iter();
+    let types = BTreeSet::from_iter(
+        streams
+            .flat_map(|it| it.served.keys())
+            .map(|it| &it.type_id),
+    );
+    let is_unreviewed = |it: &&model::TypeId| {
+        admission.is_some_and(|source| source.coverage().borrow().lacks_type(it))
+    };
+
     Some(Observed {
+        has_hub: provider.spec.secret_ref.is_some(),
+        unreviewed_types: types
+            .into_iter()
+            .filter(is_unreviewed)
+            .map(ToString::to_string)
+            .collect(),
         report: context.keep_live.configure(&observed.key, settings),
         has_timeout: timeout > 0,
         is_local,
@@ -122,14 +143,17 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
         missing_grant(observed, keep_live),
         missing_right(observed, keep_live),
         missing_reviews(keep_live),
+        unknown_applier(keep_live),
+        problem_of_hub(observed, keep_live),
         missing_coverage(observed),
         missing_store(keep_live),
         missing_protections(keep_live),
     ];
     let (reasons, causes): (Vec<_>, Vec<_>) = problems.into_iter().flatten().unzip();
     let protects = keep_live.has_timeout && keep_live.is_local;
-    let is_checking = (keep_live.is_local && keep_live.report.rights.is_none())
-        || (protects && keep_live.webhook == Some(WebhookStatus::Pending));
+    let is_checking =
+        (keep_live.is_local && !keep_live.has_hub && keep_live.report.rights.is_none())
+            || (protects && keep_live.webhook == Some(WebhookStatus::Pending));
 
     let (status, reason, message) = match reasons.first() {
         Some(reason) => (
@@ -150,12 +174,7 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
             Reason::Checking,
             "no edit is protected until the appliers have been listed".to_owned(),
         ),
-        None if protects => (
-            ConditionStatus::True,
-            Reason::Succeeded,
-            "an edit is kept live until its applier has the commit, which it is asked to fetch"
-                .to_owned(),
-        ),
+        None if protects => (ConditionStatus::True, Reason::Succeeded, promise(keep_live)),
         None => (
             ConditionStatus::True,
             Reason::Succeeded,
@@ -169,6 +188,53 @@ pub(super) fn note(observed: &observe::Observed, set: &mut ConditionSet) {
         reason.as_str(),
         message,
     );
+}
+
+/// Says what is kept live, if nothing is wrong.
+fn promise(keep_live: &Observed) -> String {
+    let mut message = match keep_live.has_hub {
+        true => "an edit is kept live until its Application has the commit, which is refreshed if the operator may patch it",
+        false => "an edit is kept live until its applier has the commit, which it is asked to fetch",
+    }
+    .to_owned();
+
+    if !keep_live.unreviewed_types.is_empty() {
+        message += &format!(
+            "; that is not so for {}, whose writes no webhook gets",
+            keep_live.unreviewed_types.join(", ")
+        );
+    }
+    message
+}
+
+fn unknown_applier(keep_live: &Observed) -> Option<(Reason, String)> {
+    let user = keep_live.report.unknown_applier.as_ref()?;
+    let message = format!(
+        "{user:?} has reverted one with the field manager of an applier, and is not known as one; if it is Flux or Argo CD, add it to the chart's value attribution.appliers"
+    );
+    Some((Reason::UnknownApplier, message))
+}
+
+fn problem_of_hub(observed: &observe::Observed, keep_live: &Observed) -> Option<(Reason, String)> {
+    if !(keep_live.has_hub && keep_live.is_local && keep_live.has_timeout) {
+        return None;
+    }
+
+    let findings = &observed.findings;
+    let mut appliers = findings.appliers.keys();
+    if appliers.any(|it| matches!(it, ApplierOwner::Flux { .. })) {
+        let message = "they are not kept live against Flux in a management cluster; set spec.keepLive.timeout to 0s to accept that";
+        return Some((Reason::RemoteCluster, message.to_owned()));
+    }
+
+    let failure = findings
+        .failure
+        .as_ref()
+        .filter(|_| missing_coverage(observed).is_none())?;
+    let message = format!(
+        "while the management cluster cannot be read, no refresh is requested, and only the timeout ends a protection: {failure}"
+    );
+    Some((Reason::ApplierReadFailed, message))
 }
 
 fn missing_grant(observed: &observe::Observed, keep_live: &Observed) -> Option<(Reason, String)> {
@@ -205,7 +271,7 @@ fn missing_right(observed: &observe::Observed, keep_live: &Observed) -> Option<(
         .report
         .rights
         .as_ref()
-        .filter(|_| keep_live.is_local);
+        .filter(|_| keep_live.is_local && !keep_live.has_hub);
     let refused = keep_live.report.refusals.iter().map(|(applier, _)| applier);
     let last_known = observed.findings.last_known.iter();
     let mut appliers = observed

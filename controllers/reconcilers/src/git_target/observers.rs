@@ -46,6 +46,10 @@ impl Appliers for Lookup {
         self.0.are_appliers_remote()
     }
 
+    fn client(&self) -> Option<kube::Client> {
+        self.0.client_of_appliers()
+    }
+
     fn secrets(&self) -> ReadSecrets {
         let reader = Arc::clone(&self.0.secrets);
         Arc::new(move |owner, since| {

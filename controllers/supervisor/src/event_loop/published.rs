@@ -105,6 +105,7 @@ impl Supervisor {
                             .filter(|_| live.is_some_and(|it| it.takes_all_routes))
                             .and_then(|it| it.order.endpoint.clone()),
                         grant: placement.order.grant.clone(),
+                        hub_namespaces: placement.order.hub_namespaces.clone(),
                         login: placement.order.chart_login.clone(),
                         repository: branch.map(|it| it.order.identity.repository.clone()),
                     }

@@ -100,6 +100,8 @@ pub fn commit(rng: &mut Rng) -> Commit {
             email: None,
             impersonated_by: None,
             is_mapped: false,
+            access_details: model::AccessDetails::default(),
+            role: None,
             groups: model::Groups::default(),
         })
     };

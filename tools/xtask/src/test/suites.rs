@@ -26,7 +26,7 @@ const COMMIT_BEFORE_THE_LEDGER: &str = "a607bd7149c65f026c78fd415080e0676e4c6619
 pub(super) const SLOW_END_TO_END: &[&str] = &[
     "admission::a_broken", "admission::deletions::", "admission::entries", "admission::failed",
     "admission::shared_folder::", "admission::warnings::", "adopted_folder::", "attribution::a_waiting",
-    "applications::outage::",
+    "applications::outage::", "applications::platforms::",
     "attribution::authors_survive", "bursts::", "chart::admission::an_upgrade", "chart::cluster::an_installation",
     "chart::cluster::the_api_server", "chart::cluster::the_journal", "chart::lifetime::", "claims::", "defaults::",
     "encrypted::an_unusable", "front_proxy::no_request", "github_app::", "guides::the_guide_to",

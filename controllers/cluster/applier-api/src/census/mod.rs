@@ -1,6 +1,7 @@
 //! Lists the Kustomizations, Applications, their generators and the HelmReleases of a cluster.
 
 mod contents;
+mod managers;
 mod name;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,6 +68,8 @@ pub struct Shape {
     pub names_resource_set: bool,
     /// Whether the field manager of an applier or of a generator has its source, path and destination.
     pub has_applied_source: bool,
+    /// A setting of an Application that a person has changed, so that it differs from its document.
+    pub overridden_setting: Option<String>,
     pub contents: Contents,
 }
 
@@ -292,7 +295,8 @@ impl Unresolved {
                 .find(|owner| owner["kind"] == APPLICATION_SET.kind)
                 .and_then(|owner| Some(text(&owner["name"])?.to_owned())),
             names_resource_set: resource_set_of(&object["metadata"]).is_some(),
-            has_applied_source: has_applied_source(object),
+            has_applied_source: managers::has_applied_source(object),
+            overridden_setting: managers::overridden_setting(object),
             contents,
             deployments,
         };
@@ -367,44 +371,6 @@ pub(crate) fn flux_scope(Kustomization { spec, .. }: &Kustomization) -> Vec<Stri
         .chain(&spec.components)
         .cloned()
         .collect()
-}
-
-/// Whoever changes a value takes it from its field manager.
-fn has_applied_source(object: &Value) -> bool {
-    let is_controller = |entry: &&Value| {
-        let manager = text(&entry["manager"]).unwrap_or_default();
-        matches!(manager, "kustomize-controller" | "flux-operator")
-            || (manager.starts_with("argocd") && manager != "argocd-server")
-    };
-    let entries = Vec::from_iter(items(&object["metadata"]["managedFields"]).filter(is_controller));
-
-    let fields: [&[&str]; 13] = [
-        &["path"],
-        &["targetNamespace"],
-        &["components"],
-        &["destination", "namespace"],
-        &["source", "kustomize", "namespace"],
-        &["source", "kustomize", "components"],
-        &["sourceRef", "namespace"],
-        &["sourceRef", "name"],
-        &["source", "path"],
-        &["source", "repoURL"],
-        &["source", "helm", "valueFiles"],
-        &["source", "targetRevision"],
-        &["sources"],
-    ];
-    fields.iter().all(|keys| {
-        let value = keys.iter().fold(&object["spec"], |value, key| &value[key]);
-        let is_owner = |entry: &&Value| {
-            let managed = keys
-                .iter()
-                .fold(&entry["fieldsV1"]["f:spec"], |managed, key| {
-                    &managed[format!("f:{key}")]
-                });
-            !managed.is_null()
-        };
-        value.is_null() || entries.iter().any(is_owner)
-    })
 }
 
 #[cfg(test)]

@@ -96,6 +96,8 @@ pub struct Row {
     pub builds: Vec<ApplierBuild>,
     /// Why some or all edits of its objects are not written.
     pub problem: Option<String>,
+    /// Set if a person has changed it in a management cluster, where no edit is committed.
+    pub unwritten_override: Option<String>,
     /// The number of its objects, by kind and namespace.
     pub counts: BTreeMap<Deployed, usize>,
     /// The HelmReleases in its inventory, as they mark their objects.
@@ -325,6 +327,9 @@ impl Rules<'_> {
             has_inline_values: shape.has_inline_values,
             problem: gap.or_else(|| {
                 (has_release && !self.edits_helm_values).then(|| NEEDS_HELM.to_owned())
+            }),
+            unwritten_override: shape.overridden_setting.as_ref().filter(|_| self.cluster.has_hub).map(|setting| {
+                format!("its {setting} was changed in the management cluster, which is not committed; make that change in Git, or take it back")
             }),
             counts: shape.contents.counts.clone(),
             releases: shape

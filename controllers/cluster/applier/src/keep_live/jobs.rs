@@ -23,6 +23,9 @@ use crate::{Event, Host};
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 /// How long an applier gets to take a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(300);
+/// The same without a request. A parent, a generator and the Application may each need a poll of some minutes.
+const POLLS_TIMEOUT: Duration = Duration::from_mins(15);
+
 /// How many commits are read in each direction. An applier that is further behind may revert a pushed edit.
 const MAX_HISTORY: usize = 32;
 
@@ -103,6 +106,7 @@ impl Jobs {
             earlier: order.earlier.clone(),
             values_files: order.values_files.clone(),
             takes_all_routes: settings.takes_all_routes,
+            may_await_poll: settings.is_patch_optional(),
             landed_at: order.landed_at,
             started: Instant::now()
                 .checked_sub(waited)
@@ -118,10 +122,14 @@ impl Jobs {
             };
             Ok(Some((fetch.deliver(&applier, &object).await?, applier)))
         };
-        let result = persist(request_limit::INTERVAL + REQUEST_TIMEOUT, deliver).await;
+        let limit = match fetch.may_await_poll {
+            true => POLLS_TIMEOUT,
+            false => request_limit::INTERVAL + REQUEST_TIMEOUT,
+        };
+        let result = persist(limit, deliver).await;
         self.handle.state().protections.note_fetched(target, order);
-        self.note_refusal(target, &order.applier, result.as_ref().err())
-            .await;
+        let refusal = result.as_ref().err().and_then(Failure::refusal);
+        self.note_refusal(target, &order.applier, refusal).await;
 
         match result {
             Ok(None) => {}
@@ -167,7 +175,7 @@ impl Jobs {
                 return;
             }
             let targets = state.targets.values_mut();
-            for target in targets.filter(|target| target.settings.is_local) {
+            for target in targets.filter(|it| it.settings.is_local && !it.settings.has_hub()) {
                 target
                     .refusals
                     .retain(|_, refusal| !matches!(refusal, Refusal::Forbidden(_)));
@@ -196,10 +204,12 @@ impl Jobs {
         match find(settings, owner).await {
             Ok(Some((applier, object))) => {
                 let status = Status::of(&applier, &object);
-                self.handle
-                    .state()
-                    .protections
-                    .note_status(target, read_at, &status);
+                let protections = &mut self.handle.state().protections;
+                protections.note_status(target, read_at, &status);
+                // No review will show the start of its next sync, which has at least what it has found equal now.
+                if settings.has_hub() && status.is_idle && status.is_synced {
+                    protections.note_start(read_at, status.run);
+                }
             }
             // It is read again.
             Err(Failure::Api(ApiError::Unavailable(..))) => {}
@@ -209,7 +219,7 @@ impl Jobs {
                     .protections
                     .note_unreadable(target, owner);
                 if let Err(failure) = unreadable {
-                    self.note_refusal(target, owner, Some(&failure)).await;
+                    self.note_refusal(target, owner, failure.refusal()).await;
                 }
             }
         }
@@ -225,6 +235,10 @@ impl Jobs {
         let request = || async { Ok(fetch::request_run(api, applier, is_forced).await?) };
         match persist(REQUEST_TIMEOUT, request).await {
             Ok(()) | Err(Failure::Api(ApiError::NotFound(_))) => {}
+            Err(Failure::Api(ApiError::Forbidden(..)))
+                if self
+                    .settings(target)
+                    .is_some_and(|it| it.is_patch_optional()) => {}
             Err(failure) => self.warn_of_request(
                 target,
                 format!(
@@ -270,9 +284,8 @@ impl Jobs {
         &self,
         key: &TargetKey,
         applier: &ApplierOwner,
-        failure: Option<&Failure>,
+        refusal: Option<Refusal>,
     ) {
-        let refusal = failure.and_then(Failure::refusal);
         let is_news = self
             .handle
             .state()

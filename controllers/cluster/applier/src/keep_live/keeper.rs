@@ -229,7 +229,7 @@ impl Keeper {
         }
     }
 
-    /// Returns the targets whose holds have changed.
+    /// Returns the targets whose holds or problems have changed.
     fn publish_holds(&self) -> Vec<TargetKey> {
         let State {
             protections,
@@ -239,7 +239,7 @@ impl Keeper {
         let mut changed = Vec::new();
         for (key, target) in targets {
             let current = protections.holds(key);
-            if current != target.holds {
+            if std::mem::take(&mut target.has_news) || current != target.holds {
                 let count = current.iter().filter(|hold| !hold.is_expired).count();
                 self.handle.0.metrics.set_holds(key, count);
                 target.holds = current;

@@ -33,6 +33,9 @@ pub use self::protections::{Hold, Review};
 use self::protections::{Protections, Snapshot};
 pub use self::store::{ReadKey, Store};
 
+/// For how long the status names an applier that has reverted an edit. Naming it in the flags restarts the operator.
+const UNKNOWN_APPLIER_TIME: Millis = 24 * 3_600_000;
+
 /// The protections of this process. Cheap to clone.
 #[derive(Clone)]
 pub struct KeepLive(Arc<Inner>);
@@ -64,6 +67,10 @@ struct Target {
     /// The holds that its status and its gauge were last asked to show.
     holds: Vec<Hold>,
     refusals: BTreeMap<ApplierOwner, Refusal>,
+    /// The user of the last applier that has reverted an edit past the mutating webhook, and when.
+    unknown_applier: Option<(String, Millis)>,
+    /// Whether its status has yet to show that.
+    has_news: bool,
 }
 
 /// Why an applier could not be asked to fetch.
@@ -82,6 +89,8 @@ pub struct Report {
     /// The last fetch of each applier, if it was refused.
     pub refusals: Vec<(ApplierOwner, Refusal)>,
     pub rights: Option<Rights>,
+    /// The user of an applier that has lately reverted an edit, because it is not known as one.
+    pub unknown_applier: Option<String>,
     /// Why a protection would not outlast this process.
     pub store_error: Option<String>,
     /// Why protections of the last leader may be missing. Set for a while after the start.
@@ -125,16 +134,26 @@ impl KeepLive {
                 settings: settings.clone(),
                 holds: Vec::new(),
                 refusals: BTreeMap::new(),
+                unknown_applier: None,
+                has_news: false,
             }
         });
         target.refusals.retain(
             |_, refusal| !matches!(refusal, Refusal::NotGranted(namespace) if settings.grants(namespace)),
         );
         target.settings = settings;
+        let now = self.now();
+        target
+            .unknown_applier
+            .take_if(|(_, at)| *at + UNKNOWN_APPLIER_TIME <= now);
 
         let report = Report {
             holds: target.holds.clone(),
             refusals: Vec::from_iter(target.refusals.clone()),
+            unknown_applier: target
+                .unknown_applier
+                .as_ref()
+                .map(|(user, _)| user.clone()),
             rights,
             store_error,
             restore_error,
@@ -225,6 +244,19 @@ impl KeepLive {
         Some(object)
     }
 
+    /// Takes an update that has an applier's field manager, and that the mutating webhook has not seen.
+    pub fn note_unkept(&self, id: &ResourceId, mut update: Update<'_>) {
+        update.requester.is_named = true;
+        let (mut state, now) = (self.state(), self.now());
+        for key in state.protections.would_keep(now, id, update) {
+            if let Some(target) = state.targets.get_mut(&key) {
+                target.unknown_applier = Some((update.requester.username.to_owned(), now));
+                target.has_news = true;
+            }
+        }
+        self.0.changed.notify_one();
+    }
+
     /// Records the newest version of the stored protections that every ready replica reads.
     pub fn note_replicas(&self, version: u32) {
         self.state().earlier_replicas.listed = Some(Format::of_version(version));
@@ -263,10 +295,15 @@ impl State {
             target.settings.may_grant(applier)
                 && !matches!(target.refusals.get(applier), Some(Refusal::NotGranted(_)))
         };
-        self.targets.get(key).is_some_and(is_granted)
-            && self
-                .rights
-                .as_ref()
-                .is_none_or(|it| it.suffice_for(applier))
+        let has_rights = |target: &Target| {
+            target.settings.has_hub()
+                || self
+                    .rights
+                    .as_ref()
+                    .is_none_or(|it| it.suffice_for(applier))
+        };
+        self.targets
+            .get(key)
+            .is_some_and(|it| is_granted(it) && has_rights(it))
     }
 }

@@ -16,7 +16,7 @@ pub type RoleLookup = Arc<dyn Fn(&ApplierOwner) -> Option<ApplierRole> + Send + 
 #[derive(Clone)]
 pub struct Settings {
     pub timeout: Millis,
-    /// Whether the objects and their appliers are in the operator's own cluster, which alone sends reviews.
+    /// Whether the objects are in the operator's own cluster, which alone sends reviews.
     pub is_local: bool,
     pub has_pull_requests: bool,
     pub takes_all_routes: bool,
@@ -40,6 +40,16 @@ impl Settings {
         self.timeout > 0 && self.is_local
     }
 
+    /// Returns whether the appliers run in another cluster, which sends no review when a run starts.
+    pub(super) fn has_hub(&self) -> bool {
+        self.cluster.is_some()
+    }
+
+    /// In a management cluster, that right could redirect the Applications of every cluster. A protection works without it.
+    pub(super) fn is_patch_optional(&self) -> bool {
+        self.has_hub() && self.protects()
+    }
+
     pub(super) fn grants(&self, namespace: &str) -> bool {
         Namespace::new(namespace).is_ok_and(|namespace| self.namespaces.allows(&namespace))
     }
@@ -47,6 +57,8 @@ impl Settings {
     /// Returns whether an applier is granted, as far as that is known.
     pub(super) fn may_grant(&self, applier: &ApplierOwner) -> bool {
         match applier {
+            // Its runs are too short to be found by reads.
+            ApplierOwner::Flux { .. } | ApplierOwner::HelmRelease { .. } if self.has_hub() => false,
             ApplierOwner::Flux { namespace, .. } | ApplierOwner::HelmRelease { namespace, .. } => {
                 self.grants(namespace)
             }

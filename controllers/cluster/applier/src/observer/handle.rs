@@ -241,6 +241,10 @@ impl Handle {
         self.state.borrow().role(owner)
     }
 
+    pub fn client_of_appliers(&self) -> Option<kube::Client> {
+        self.state.borrow().clients.of_appliers.clone()
+    }
+
     pub fn are_appliers_remote(&self) -> bool {
         self.state.borrow().clients.are_remote
     }

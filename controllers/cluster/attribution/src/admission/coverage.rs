@@ -82,6 +82,17 @@ impl Coverage {
         UNCOVERED_NAMESPACES.contains(&namespace) || self.excluded.contains(namespace)
     }
 
+    /// Returns whether a type is watched, and none of its writes can be reviewed.
+    pub fn lacks_type(&self, type_id: &TypeId) -> bool {
+        let is_wanted = |it: &Watched| {
+            it.type_id == *type_id
+                && !matches!(&it.scope, Scope::Namespace(name) if self.excludes(name.as_str()))
+        };
+        let has_no_rule =
+            |rules: &BTreeMap<Watched, Rule>| rules.keys().all(|it| it.type_id != *type_id);
+        self.handled.iter().any(is_wanted) && self.rules.as_ref().is_some_and(has_no_rule)
+    }
+
     /// Names what is watched on a route and has no rule.
     pub fn uncovered(&self, route: &str) -> BTreeSet<String> {
         let uncovered = self

@@ -124,6 +124,11 @@ impl AdmissionSource {
         lock(&self.0.awaited_probe).is_none()
     }
 
+    /// Returns the users that the administrator has named as appliers.
+    pub fn named_appliers(&self) -> &model::Usernames {
+        self.0.mapping.appliers()
+    }
+
     /// Follows what the running watches need reviews for.
     pub fn watched(&self) -> Receiver<BTreeMap<Watched, usize>> {
         self.0.watched.subscribe()

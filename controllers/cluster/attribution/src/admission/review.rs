@@ -6,8 +6,7 @@ use serde_json::Value;
 
 use super::digest::{Digester, Digests, Object, metadata};
 use crate::AuthorMapping;
-use crate::json::Json;
-use crate::user::{self, bounded};
+use crate::user::bounded;
 
 /// A request to write, which the API server may or may not have stored.
 #[derive(Debug, Clone)]
@@ -134,7 +133,7 @@ pub(super) fn read(
 
 impl Request {
     fn user(&self, mapping: &AuthorMapping) -> Option<Identity> {
-        user::identity(Json(&self.user_info.to_string()), mapping)
+        mapping.identity_of(&self.user_info.to_string())
     }
 
     fn attempts(

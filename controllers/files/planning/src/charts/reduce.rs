@@ -7,7 +7,7 @@ use helm::search::{Manifest, manifests};
 use helm::{Failure, Program, RecentRevisions};
 use manifests::Policy;
 use manifests::plan::{Differences, as_stored, wanted_whole};
-use model::capture::{Origin, unknown_editor};
+use model::capture::{Origin, is_addition, unknown_editor};
 use model::fields::{Ownership, diff, may_replace};
 use model::{Author, DesiredObject, Edit, FieldPath, Refusal, RefusalCode};
 use serde_json::{Value, json};
@@ -473,6 +473,8 @@ impl<'a, 'p> Reducer<'a, 'p> {
             } else if owners.other_owner(&field).is_some() {
                 match self.origin(object, owners, &field) {
                     Origin::Editor => edits.push(field),
+                    // The comparison lists it, and it must not displace the report of another field.
+                    Origin::Unlisted(_) if is_addition(field.get(&old), field.get(&live)) => {}
                     Origin::Unlisted(entry) => {
                         self.omit(object, unknown_editor(object.id(), &entry));
                     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use manifests::plan::{RenderedFolder, as_stored};
-use model::capture::Origin;
+use model::capture::{Origin, is_addition};
 use model::fields::{Ownership, diff, may_replace};
 use model::{Author, DesiredObject, FieldPath, ReadError, ResourceId};
 use serde_json::{Value, json};
@@ -85,6 +85,9 @@ impl Differences {
                 .origin(&Author::Operator, object, &owners, field)
             {
                 Origin::Applier | Origin::Controller => Evidence::Automatic,
+                Origin::Unlisted(entry) if is_addition(field.get(&document), field.get(&live)) => {
+                    Evidence::Doubt(Reason::Added(entry))
+                }
                 Origin::Unlisted(entry) => Evidence::Doubt(Reason::Unlisted(entry)),
                 Origin::Editor if is_last_applied(field) => MAY_BE_OLD,
                 Origin::Editor => Evidence::Edit,
@@ -171,7 +174,11 @@ impl Differences {
                 .iter()
                 .find_map(|(other, evidence)| match evidence {
                     Evidence::Doubt(reason) if self.is_opaque || other.starts_with(field) => {
-                        Some(reason.clone())
+                        // It keeps an edit from being written, which is more than information.
+                        Some(match reason {
+                            Reason::Added(entry) => Reason::Unlisted(entry.clone()),
+                            other => other.clone(),
+                        })
                     }
                     _ => may_replace(&self.document, &self.live, field, other)
                         .then_some(Reason::Missing),

@@ -13,6 +13,7 @@ use super::sides::{Case, Fields, Sides};
 use super::{CountEdit, NAMED_FIELDS, Note, NoteResult};
 use crate::charts::emptied;
 use crate::compare::evidence::Evidence;
+use crate::doubts::Reason;
 
 /// Weighs the notes of one object, and collects the fields that they explain.
 pub(super) struct Notes<'a> {
@@ -89,8 +90,14 @@ impl<'a> Notes<'a> {
             let open = open_fields(fields, note, &owners);
             let agrees = |name: &mut FieldName| !open.iter().any(|field| name.may_name(field));
             let ended = differing.extract_if(.., agrees);
+            let differs = |name: &FieldName| {
+                fields
+                    .differing
+                    .iter()
+                    .any(|(field, _)| name.may_name(field))
+            };
             self.agreeing
-                .extend(ended.filter(|name| is_compared(fields, name)));
+                .extend(ended.filter(|name| is_compared(fields, name) && !differs(name)));
 
             // A note names at most `NAMED_FIELDS`, so a full one also explains the fields that had no room.
             let names_only_some = note.fields.len() >= NAMED_FIELDS && !differing.is_empty();
@@ -186,6 +193,15 @@ fn open_fields<'f>(fields: &'f Fields, note: &Note, owners: &Ownership) -> Vec<&
     let encrypted = fields.encrypted.iter().map(|(field, _)| field);
     let encrypted = encrypted
         .filter(|field| note.code == RefusalCode::NotApplied || !owners.applier_owns(field));
-    let differing = fields.differing.iter().map(|(field, _)| field);
+    // The comparison lists those as information.
+    let is_only_added = |evidence: &Evidence| {
+        note.code == RefusalCode::UnknownEditor
+            && matches!(evidence, Evidence::Doubt(Reason::Added(_)))
+    };
+    let differing = fields
+        .differing
+        .iter()
+        .filter(|(_, evidence)| !is_only_added(evidence));
+    let differing = differing.map(|(field, _)| field);
     differing.chain(encrypted).chain(&fields.hidden).collect()
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use manifests::Policy;
 use manifests::text_check::mask_unchecked;
-use model::capture::unknown_editor;
+use model::capture::{added_by_program, unknown_editor};
 use model::fields::cut_secrets;
 use model::{DesiredObject, FieldName, FieldPath, Refusal, RefusalCode, ResourceId};
 use serde_json::Value;
@@ -20,6 +20,8 @@ pub(super) enum Cause {
     Leftover,
     /// This entry of `spec.editors` would admit the owner.
     Unlisted(String),
+    /// The same, for what Git does not set.
+    Added(String),
     Paused,
     Missing,
     /// The applier deploys an object that does not exist.
@@ -47,6 +49,7 @@ impl Cause {
         match self {
             Self::OtherValue => SnapshotBase::report(id),
             Self::Unlisted(entry) => unknown_editor(id, &entry),
+            Self::Added(entry) => added_by_program(id, &entry),
             Self::Paused => Reason::Paused.refusal(id),
             Self::Missing => Reason::Missing.refusal(id),
             Self::Leftover if is_whole => refusal(

@@ -202,6 +202,10 @@ fn the_owner_of_a_differing_field_decides_its_reason() {
         ),
         (vec![("a", "other", "node-fetch")], "UnknownEditor .data.a"),
         (
+            vec![("a", "git", FLUX), ("b", "state", "glbc")],
+            "AddedByProgram .data.b",
+        ),
+        (
             vec![("a", "git", FLUX), ("b", "mine", KUBECTL)],
             "Leftover .data.b",
         ),

@@ -231,7 +231,7 @@ impl Object<'_> {
             });
         }
         if let Some(editor) = self.editor(field, evidence) {
-            return Row::Differs(self.cause(field, editor));
+            return Row::Differs(self.cause(field, editor, evidence));
         }
 
         let is_in_git = field.get(&self.fields.document).is_some();
@@ -269,7 +269,9 @@ impl Object<'_> {
     /// Returns the editor or unknown program that owns a field, even together with the applier.
     fn editor(&self, field: &FieldPath, evidence: &Evidence) -> Option<Origin> {
         match evidence {
-            Evidence::Doubt(Reason::Unlisted(entry)) => Some(Origin::Unlisted(entry.clone())),
+            Evidence::Doubt(Reason::Unlisted(entry) | Reason::Added(entry)) => {
+                Some(Origin::Unlisted(entry.clone()))
+            }
             Evidence::Doubt(Reason::Missing) => None,
             Evidence::Doubt(_) | Evidence::Edit => Some(Origin::Editor),
             // An applier that we cannot model may have set the value itself.
@@ -297,12 +299,13 @@ impl Object<'_> {
             .filter(|_| !is_order || self.owners.owns_as_one_value(field))
     }
 
-    fn cause(&self, field: &FieldPath, editor: Origin) -> Cause {
+    fn cause(&self, field: &FieldPath, editor: Origin, evidence: &Evidence) -> Cause {
         let is_in_git = field.get(&self.fields.document).is_some();
         match editor {
-            Origin::Unlisted(entry) if is_in_git || !self.was_in_git(field) => {
-                Cause::Unlisted(entry)
-            }
+            Origin::Unlisted(entry) if is_in_git || !self.was_in_git(field) => match evidence {
+                Evidence::Doubt(Reason::Added(_)) => Cause::Added(entry),
+                _ => Cause::Unlisted(entry),
+            },
             _ if self.live.is_paused() => Cause::Paused,
             _ if is_in_git => Cause::OtherValue,
             _ => Cause::Leftover,

@@ -210,17 +210,12 @@ impl Credential {
     }
 
     /// Returns the credential in the form that the host takes: GitHub accepts a token for Git only as a password.
-    /// An Atlassian API token goes with an email for Bitbucket's API, and with a fixed name for Git.
     pub(crate) fn for_host(&self, host: &str) -> Self {
         match self {
-            Self::Basic { username, password }
-                if host == "bitbucket.org" && username.contains('@') =>
-            {
-                Self::Basic {
-                    username: "x-bitbucket-api-token-auth".to_owned(),
-                    password: password.clone(),
-                }
-            }
+            Self::Basic { username, password } => Self::Basic {
+                username: model::git_host::username_for_git(host, username).to_owned(),
+                password: password.clone(),
+            },
             Self::Bearer(token) if host == "github.com" => Self::token_as_password(token.clone()),
             other => other.clone(),
         }

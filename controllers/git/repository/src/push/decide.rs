@@ -27,6 +27,9 @@ const TRANSIENT_REASONS: [&str; 4] = [
     "atomic transaction failed",
     "transaction failed to start",
 ];
+/// What GitHub says while a merge queue has the branch's pull request. The lock ends with the merge.
+const IN_MERGE_QUEUE: &str = "has been added to a merge queue";
+
 /// Git's reason for missing ancestor objects.
 const HISTORY_MISSING: &str = "missing necessary objects";
 
@@ -113,7 +116,9 @@ pub(super) fn after_rejection(
         return PushOutcome::Transient(RemoteError::HistoryMissing);
     }
     let text = said(rejection);
-    if rejection.unpacked && TRANSIENT_REASONS.contains(&rejection.reason) {
+    let is_locked =
+        TRANSIENT_REASONS.contains(&rejection.reason) || rejection.words.contains(IN_MERGE_QUEUE);
+    if rejection.unpacked && is_locked {
         return PushOutcome::Transient(RemoteError::NotUpdated { text });
     }
     PushOutcome::Refused { text }

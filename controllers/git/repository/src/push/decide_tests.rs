@@ -175,6 +175,17 @@ fn a_rejection_is_classified_by_the_current_branch_tip() {
 }
 
 #[test]
+fn a_branch_in_a_merge_queue_is_tried_again() {
+    let rejection = Rejection {
+        reason: "protected branch hook declined",
+        unpacked: true,
+        words: "GH006: this branch has been added to a merge queue",
+    };
+    let outcome = after_rejection(server(&[("main", 'a')]), &request(), &rejection);
+    assert_eq!(kind(&outcome), "transient");
+}
+
+#[test]
 fn hook_output_is_appended_to_the_rejection_reason() {
     let rejection = Rejection {
         reason: "pre-receive hook declined",

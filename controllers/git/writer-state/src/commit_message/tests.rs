@@ -51,6 +51,8 @@ fn alice() -> Author {
         email: None,
         impersonated_by: None,
         is_mapped: false,
+        access_details: model::AccessDetails::default(),
+        role: None,
         groups: model::Groups::default(),
     })
 }
@@ -366,6 +368,8 @@ fn template_syntax_in_values_is_not_evaluated() {
             email: None,
             impersonated_by: None,
             is_mapped: false,
+            access_details: model::AccessDetails::default(),
+            role: None,
             groups: model::Groups::default(),
         }),
         target: &name("shop"),

@@ -183,7 +183,9 @@ impl BranchState {
             // One Event stands for all writes, so that a busy controller causes no flood. It stays when the entry ends.
             let has_reason = |known: &Unwritten| known.refusal.code == refusal.code;
             let was_reported = target.record.has(delivery.object_id(), has_reason);
-            if let Some(note) = target.note_for_unlisted(now, &delivery, refusal.clone()) {
+            // The comparison that follows each change lists information, and finds out whether it is more than that.
+            let note = target.note_for_unlisted(now, &delivery, refusal.clone());
+            if let Some(note) = note.filter(|_| !refusal.code.is_information()) {
                 self.add_note_of(&change.accepted, note);
                 if !was_reported {
                     let target = delivery.target.clone();

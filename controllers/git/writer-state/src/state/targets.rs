@@ -525,6 +525,7 @@ mod tests {
             cluster: String::new(),
             wording: crate::commit_message::MessageTemplates::default(),
             encryption: encryption.map(str::to_owned),
+            email_domain: None,
             suspended: false,
         }
     }

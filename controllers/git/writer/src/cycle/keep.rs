@@ -163,8 +163,12 @@ impl Cycle<'_> {
         let Some(edits) = edits(&kept, &earlier.attempt) else {
             return Ok(None);
         };
-        let commit = match self.commit_edits(&write.message, &write.author, write.closed_at, &edits)
-        {
+        let commit = match self.commit_edits(
+            &write.message,
+            (&write.author, &write.target),
+            write.closed_at,
+            &edits,
+        ) {
             Ok(Some(commit)) => commit,
             Ok(None) | Err(CommitError::Store(_)) => return Ok(None),
             Err(CommitError::CycleError(cycle_error)) => return Err(cycle_error),

@@ -16,6 +16,9 @@ use super::order::Cycle;
 use super::{CycleError, DraftResult, Replay};
 use crate::state::{PendingWrite, WriteId};
 
+/// The author of a commit, and the target that has the domain for her email.
+pub(super) type Authorship<'a> = (&'a Author, &'a crate::message::TargetConfig);
+
 /// Why a commit could not be made.
 pub(super) enum CommitError {
     /// The error concerns the tree that the commit would be built on.
@@ -171,7 +174,7 @@ impl Cycle<'_> {
         let commit = match self.commit_plan(
             write.id,
             &write.message,
-            &write.author,
+            (&write.author, &write.target),
             write.closed_at,
             &outcome,
         ) {
@@ -331,7 +334,7 @@ impl Cycle<'_> {
         &mut self,
         write: WriteId,
         message: &str,
-        author: &Author,
+        author: Authorship<'_>,
         closed_at: Now,
         plan: &Outcome,
     ) -> Result<Option<CommitId>, CommitError> {
@@ -348,7 +351,7 @@ impl Cycle<'_> {
     pub(super) fn commit_edits(
         &mut self,
         message: &str,
-        author: &Author,
+        author: Authorship<'_>,
         closed_at: Now,
         edits: &[TreeEdit],
     ) -> Result<Option<CommitId>, CommitError> {
@@ -362,7 +365,7 @@ impl Cycle<'_> {
     pub(super) fn add_commit(
         &mut self,
         message: &str,
-        author: &Author,
+        (author, target): Authorship<'_>,
         closed_at: Now,
         edits: Option<&[TreeEdit]>,
     ) -> Result<Option<CommitId>, CommitError> {
@@ -375,7 +378,7 @@ impl Cycle<'_> {
         let committer = self.request.committer.clone();
         let text = CommitText {
             message: author.with_trailer(message),
-            author: author.signature(&committer),
+            author: author.signature_in(&committer, target.email_domain.as_deref()),
             committer,
             time_ms: closed_at.wall,
         };

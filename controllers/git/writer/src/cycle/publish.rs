@@ -107,7 +107,10 @@ impl Cycle<'_> {
     /// Builds an error that names the rejected commits and their authors, since host rules often concern authors.
     pub(super) fn refused_push(&self, words: &str) -> CycleError {
         let named = self.pending.iter().take(NAMED_COMMITS).map(|write| {
-            let author = write.author.signature(&self.request.committer);
+            let author = write.author.signature_in(
+                &self.request.committer,
+                write.target.email_domain.as_deref(),
+            );
             format!(
                 "{} by {} <{}>",
                 write.commit.short(),

@@ -53,6 +53,7 @@ pub(crate) fn folder() -> FolderPath {
 
 pub(crate) fn config(capture: &Capture, coordination: Coordination) -> TargetConfig {
     TargetConfig {
+        email_domain: None,
         coordination: Some(coordination),
         prune_limit: None,
         capture: Arc::new(capture.clone()),

@@ -285,6 +285,7 @@ fn config(at: usize, policy: &Policy) -> TargetConfig {
         cluster: String::new(),
         wording: writer::commit_message::MessageTemplates::default(),
         encryption: None,
+        email_domain: None,
         suspended: false,
     }
 }

@@ -23,6 +23,8 @@ fn without_commit(sharing: &Value) -> Observed {
     observed.findings = recorded_findings(&observed);
     observed.findings.failure = Some("the branch has not been fetched".to_owned());
     observed.keep_live = Some(crate::git_target::keep_live::Observed {
+        has_hub: false,
+        unreviewed_types: Vec::new(),
         report: applier::keep_live::Report::default(),
         has_timeout: false,
         is_local: false,

@@ -46,6 +46,8 @@ fn each_problem_of_the_records_is_shown_on_a_target_that_captures_edits() {
 fn protections_that_could_not_be_read_are_shown() {
     let mut observed = capturing_edits();
     observed.keep_live = Some(crate::git_target::keep_live::Observed {
+        has_hub: false,
+        unreviewed_types: Vec::new(),
         report: Report {
             restore_error: Some("damaged".to_owned()),
             ..Report::default()

@@ -13,7 +13,7 @@ const LOCAL: &str = "https://kubernetes.default.svc";
 
 /// Argo CD, and the kubectl that reaches it.
 pub(super) struct Deployer {
-    kubectl: String,
+    pub(super) kubectl: String,
     _processes: (Process, ArgoCd),
 }
 
@@ -81,7 +81,7 @@ impl Deployer {
     }
 }
 
-fn each_edit_reaches_its_own_folder(company: &Company, has_helm: bool) -> Result<()> {
+fn each_edit_reaches_its_own_folder(company: &Company) -> Result<()> {
     let stages = || {
         GENERATED
             .iter()
@@ -105,14 +105,11 @@ fn each_edit_reaches_its_own_folder(company: &Company, has_helm: bool) -> Result
         "new-alert",
         "monitoring/alerts/",
     )?;
-    if has_helm {
-        company.edit(
-            "set image deploy/cache -n data '*=example.com/cache:7.7'",
-            "7.7",
-            "values/cache.yaml",
-        )?;
-    }
-    Ok(())
+    company.edit(
+        "set image deploy/cache -n data '*=example.com/cache:7.7'",
+        "7.7",
+        "values/cache.yaml",
+    )
 }
 
 fn applications_come_move_and_go(company: &mut Company, deployer: &Deployer) -> Result<()> {
@@ -178,7 +175,7 @@ fn cover(company: &mut Company, deployer: &Deployer, flags: &str) -> Result<()> 
     company.wait_for("kubectl reverser status > /dev/null; echo fine", "fine")?;
     ensure!(company.our_commits()? == 0);
 
-    each_edit_reaches_its_own_folder(company, flags.is_empty())?;
+    each_edit_reaches_its_own_folder(company)?;
     applications_come_move_and_go(company, deployer)
 }
 
@@ -262,9 +259,14 @@ fn parse(kubeconfig: &Kubeconfig) -> Result<Value> {
 }
 
 /// Registers the company's cluster with the hub, under an ordinary username, and the hub with the operator and the terminal.
-fn connect(company: &Company, hub: &ControlPlane, deployer: &Deployer) -> Result<()> {
+pub(super) fn connect(
+    company: &Company,
+    hub: &ControlPlane,
+    deployer: &Deployer,
+    group: Option<&str>,
+) -> Result<()> {
     let (workload, kubectl) = (&company.env.control_plane, &deployer.kubectl);
-    let login = parse(&workload.certificate_user("deployer", Some("system:masters"))?)?;
+    let login = parse(&workload.certificate_user("deployer", group)?)?;
     let (cluster, user) = (&login["clusters"][0]["cluster"], &login["users"][0]["user"]);
     let tls = json!({"caData": cluster["certificate-authority-data"], "certData": user["client-certificate-data"], "keyData": user["client-key-data"]});
 
@@ -292,10 +294,7 @@ fn connect(company: &Company, hub: &ControlPlane, deployer: &Deployer) -> Result
         kubectl create secret generic hub -n {OPERATOR_NAMESPACE} --from-file=value=../reader
         KUBECONFIG="$KUBECONFIG:$HOME/hub" kubectl config view --raw > ../both"#,
         url = workload.url()
-    ))?;
-    company.push(&format!(
-        "sed -i 's|server: {LOCAL}|name: production|' applications/*.yaml"
-    ))
+)).map(drop)
 }
 
 #[test]
@@ -306,7 +305,10 @@ fn one_command_covers_what_a_management_cluster_deploys() -> Result<()> {
         .controllers(Controllers::Cluster)
         .start()?;
     let deployer = deploy(&company, &hub)?;
-    connect(&company, &hub, &deployer)?;
+    connect(&company, &hub, &deployer, Some("system:masters"))?;
+    company.push(&format!(
+        "sed -i 's|server: {LOCAL}|name: production|' applications/*.yaml"
+    ))?;
     deployer.sync(&company, 13)?;
     company.env.start_operator()?;
 

@@ -4,6 +4,7 @@
 //! `recorded` has many appliers that no controller runs. The other modules use a few of those.
 
 mod argocd;
+mod check;
 pub(crate) mod company;
 mod edit_costs;
 mod editor;
@@ -14,6 +15,7 @@ mod layouts;
 mod left_out;
 mod no_folder;
 mod outage;
+mod platforms;
 pub(crate) mod recorded;
 mod repeated;
 mod rollback;

@@ -142,6 +142,16 @@ const VALUE_TO_FLAG: &[(&str, &str, &str)] = &[
         r#"--author-mapping=[{"name":"{a}","username":"(?<a>.+)"}]"#,
     ),
     (
+        "attribution.appliers",
+        r#"["a","b/*"]"#,
+        "--applier-users=a,b/*",
+    ),
+    (
+        "attribution.controllers",
+        r#"["c"]"#,
+        "--controller-users=c",
+    ),
+    (
         "attribution.auditRouteAnnotationKey",
         r#""a/b""#,
         "--author-attribution-audit-route-annotation-key=a/b",

@@ -52,7 +52,14 @@ fn another(path: &str, present: &Value, schema: &Value) -> Value {
     let name = path.rsplit('.').next().unwrap();
     match (name, present) {
         ("inClusterKubeProviders", _) => json!(["team/own"]),
-        ("additionalSensitiveResources" | "drop" | "releaseNamespaces", _) => json!(["other"]),
+        (
+            "additionalSensitiveResources"
+            | "appliers"
+            | "controllers"
+            | "drop"
+            | "releaseNamespaces",
+            _,
+        ) => json!(["other"]),
         ("authorMapping", _) => json!([{"username": "a", "name": "b"}]),
         ("chartSources", _) => json!(["https://other"]),
         ("accessModes", _) => json!(["ReadWriteMany"]),

@@ -300,6 +300,24 @@ impl Protections {
         Some((stored?, keepers))
     }
 
+    /// Returns the targets for which [`Self::keep`] would keep a value, and changes nothing.
+    pub(super) fn would_keep(
+        &self,
+        now: Millis,
+        id: &ResourceId,
+        update: Update<'_>,
+    ) -> Vec<TargetKey> {
+        let keeping = self.targets.iter().filter(|(_, target)| {
+            let kept = target
+                .objects
+                .get(id)
+                .cloned()
+                .and_then(|mut it| it.keep(now, update, &[]));
+            kept.is_some_and(|(_, has_value)| has_value)
+        });
+        keeping.map(|(key, _)| key.clone()).collect()
+    }
+
     /// Takes a run that has not written anything yet.
     pub(super) fn note_start(&mut self, now: Millis, run: Run) {
         for target in self.targets.values_mut() {

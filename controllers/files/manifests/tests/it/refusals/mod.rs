@@ -123,6 +123,7 @@ fn code_tested_in(code: RefusalCode) -> Option<&'static str> {
         | RefusalCode::Suspended
         | RefusalCode::DocumentChanged
         | RefusalCode::UnknownEditor
+        | RefusalCode::AddedByProgram
         | RefusalCode::WrittenAsApplier
         | RefusalCode::NotApplied
         | RefusalCode::PushRefused

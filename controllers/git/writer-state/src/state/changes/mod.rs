@@ -118,7 +118,7 @@ impl Changes {
         *self.copies.entry(id.clone()).or_default() += 1;
         let entry = Entry {
             resource_version: change.resource_version().to_owned(),
-            author: delivery.author.clone(),
+            author: delivery.author.without_access_details(),
             applier: delivery.applier().cloned(),
             edit: Some(EditReport {
                 uid: object.and_then(|object| object.uid().cloned()),

@@ -106,7 +106,10 @@ impl TargetState {
         for (refusal, fields) in finding.reports {
             let known = before.iter().find(|it| it.refusal.code == refusal.code);
             // A leftover gets its Event from the status.
-            if known.is_none() && refusal.code != RefusalCode::Leftover {
+            if known.is_none()
+                && refusal.code != RefusalCode::Leftover
+                && !refusal.code.is_information()
+            {
                 news.push(refusal.clone());
             }
             self.record.insert(Unwritten {

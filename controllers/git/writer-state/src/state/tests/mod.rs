@@ -84,6 +84,7 @@ fn config(name: &str) -> BranchMessage {
         cluster: String::new(),
         wording: crate::commit_message::MessageTemplates::default(),
         encryption: None,
+        email_domain: None,
         suspended: false,
     }))
 }
@@ -123,6 +124,8 @@ fn author(name: &str) -> Author {
         email: None,
         impersonated_by: None,
         is_mapped: false,
+        access_details: model::AccessDetails::default(),
+        role: None,
         groups: model::Groups::default(),
     })
 }

@@ -90,10 +90,7 @@ impl TargetState {
                 return Some(entry.refusal.clone());
             }
         }
-        Some(model::capture::unknown_editor(
-            id,
-            &self.config.capture.unlisted(delivery)?,
-        ))
+        self.config.capture.refusal_of_writer(delivery)
     }
 
     /// Returns the note for a change whose writer is not known to be an editor, if it needs one.

@@ -103,6 +103,10 @@ impl TargetState {
         let Some(id) = found.refusal.object.clone() else {
             return false;
         };
+        if found.refusal.code.is_information() {
+            self.compare(&id);
+            return false;
+        }
         // The mark of a field stays when its value is put back, so every snapshot refuses it again.
         if super::can_be_undone(found.refusal.code) && !found.fields.is_empty() {
             let place = (&self.config.key, &id);

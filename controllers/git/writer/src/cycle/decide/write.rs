@@ -63,7 +63,13 @@ impl Cycle<'_> {
     ) -> Result<Option<PendingWrite>, CommitError> {
         let objects = changed(&outcome);
         let author = draft.author();
-        let commit = self.commit_plan(draft.id, &message.text, &author, draft.closed_at, &outcome);
+        let commit = self.commit_plan(
+            draft.id,
+            &message.text,
+            (&author, &target),
+            draft.closed_at,
+            &outcome,
+        );
         let Some(commit) = commit? else {
             return Ok(None);
         };

@@ -136,10 +136,12 @@ impl Cycle<'_> {
         commit: &CommitId,
         documented: &BTreeSet<ResourceId>,
     ) -> Result<(), Error> {
-        let nobody =
+        let [operator, unresolved] =
             [Author::Operator, Author::Unresolved].map(|it| it.signature(&self.request.committer));
         let summary = self.summary(commit)?;
-        if !nobody.contains(&summary.author) && !changes.authors.contains(&summary.author) {
+        // The email of an unresolved author may have the domain of its target.
+        let is_nobody = summary.author == operator || summary.author.name == unresolved.name;
+        if !is_nobody && !changes.authors.contains(&summary.author) {
             changes.authors.push(summary.author.clone());
         }
         if is_built_in(&summary.message) {

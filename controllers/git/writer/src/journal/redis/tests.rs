@@ -159,6 +159,8 @@ fn delivery(kind: &str) -> Delivery {
             email: None,
             impersonated_by: None,
             is_mapped: false,
+            access_details: model::AccessDetails::default(),
+            role: None,
             groups: model::Groups::default(),
         }),
         recovered: None,

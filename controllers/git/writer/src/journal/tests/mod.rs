@@ -161,6 +161,8 @@ fn delivery(kind: &str, name: &str, value: &str, by: &str) -> Delivery {
             email: None,
             impersonated_by: None,
             is_mapped: false,
+            access_details: model::AccessDetails::default(),
+            role: None,
             groups: model::Groups::default(),
         }),
         recovered: None,

@@ -183,6 +183,7 @@ pub(crate) fn target(folder: &str) -> Arc<TargetConfig> {
         cluster: String::new(),
         wording: writer::commit_message::MessageTemplates::default(),
         encryption: None,
+        email_domain: None,
         suspended: false,
     })
 }

@@ -240,6 +240,7 @@ pub(crate) fn config() -> TargetConfig {
         cluster: String::new(),
         wording: writer::commit_message::MessageTemplates::default(),
         encryption: None,
+        email_domain: None,
         suspended: false,
     }
 }
@@ -298,6 +299,8 @@ impl Edit {
                 email: None,
                 impersonated_by: None,
                 is_mapped: false,
+                access_details: model::AccessDetails::default(),
+                role: None,
                 groups: model::Groups::default(),
             }),
             recovered: None,

@@ -98,6 +98,8 @@ pub(crate) fn author(name: &str) -> Author {
         email: None,
         impersonated_by: None,
         is_mapped: false,
+        access_details: model::AccessDetails::default(),
+        role: None,
         groups: model::Groups::default(),
     })
 }

@@ -250,7 +250,10 @@ impl Site<'_> {
         live.retain(|key, _| known.contains(key));
 
         let is_listed = |report: &&Report| {
-            report.is_current && !(report.object.is_empty() && report.period.is_some())
+            let is_difference = report.reason != "AddedByProgram";
+            report.is_current
+                && is_difference
+                && !(report.object.is_empty() && report.period.is_some())
         };
         let listed = record
             .reports

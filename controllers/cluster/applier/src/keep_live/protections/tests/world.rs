@@ -171,6 +171,7 @@ impl World {
                 username: "system:serviceaccount:flux-system:kustomize-controller",
                 groups: &[],
                 field_manager: "kustomize-controller",
+                is_named: false,
             },
             live: &live,
             written: &written,

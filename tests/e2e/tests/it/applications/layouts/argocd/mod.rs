@@ -1,5 +1,6 @@
 //! Values that a pipeline generates, cluster generators, and edits of Applications.
 
+mod central;
 mod charts;
 
 use std::os::unix::fs::symlink;
