@@ -96,7 +96,7 @@ impl<'a> Objects<'a> {
                         "that namespace has no GitTarget, and one elsewhere may cover it",
                         "leave out -n",
                     )
-                }))
+                }));
             }
             (Ok(none), None) if none.is_empty() => {
                 let init = format!(
